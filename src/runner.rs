@@ -10,6 +10,7 @@ mod changed_files;
 pub mod checks;
 pub mod client;
 pub(crate) mod convergence;
+mod copies;
 pub mod demands;
 pub mod disks;
 mod driver;

@@ -122,6 +122,9 @@ pub(super) fn learn_secrets(setting: &Setting) {
     if let Some(password) = login.and_then(|it| std::env::var(&it.password_env).ok()) {
         echoes::note(&password);
     }
+    target
+        .iter()
+        .for_each(|target| targets::secrets::note_headers(&target.description.client));
     for (path, contents) in &Build::of(setting, target.as_ref()).named.files {
         let text = String::from_utf8_lossy(contents.as_deref().unwrap_or_default());
         if !text.contains('\0') {

@@ -12,7 +12,7 @@ use super::drive::drive;
 use super::images::{self, Images};
 use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
-use super::reference::{self, Reference};
+use super::reference::Reference;
 use super::{Backend, Options, RunError, control};
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Attachment, Fabric, FabricChoice};
@@ -264,20 +264,19 @@ fn with_reference(
         return Ok(run);
     };
     (options.progress)().waiting("the reference instance");
-    let setting = reference::setting_of(&plan.setting)?;
     let options = Options {
         capture: false,
         ..options.clone()
     };
     let reference = Reference {
-        fabric: network(&targets::build(&setting)?, &setting, dir, &options)?,
+        network: &|setting| network(&targets::build(setting)?, setting, dir, &options),
         has_crash_states: run
             .facts
             .faults
             .iter()
             .any(|it| it.effects().is_after_the_run()),
         are_faults_between_bursts: plan.has_faults_between_bursts(),
-        setting,
+        setting: &plan.setting,
         generator,
         images,
         dir,

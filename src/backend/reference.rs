@@ -4,22 +4,22 @@
 //! The first instance gets every group, or a sample of those in bursts. The others get the groups
 //! that differ, so that the checker can learn what varies by itself.
 
+mod connection;
 mod replay;
+mod tasks;
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use faultbench_checkers::check::Checker;
-use faultbench_checkers::dumps::{self, Dumps, INSTANCES_MIN, Position, Replay};
+use faultbench_checkers::dumps::{self, Dumps, Replay};
 use faultbench_checkers::formats::json_lines;
 use faultbench_checkers::history::CallId;
 use faultbench_checkers::history::events::HARNESS;
 use faultbench_checkers::{Op, Process};
-use faultbench_workloads::grammar::{Generator, Group};
+use faultbench_workloads::grammar::Generator;
 use tokio::runtime::Runtime;
 
 use super::cluster::on_demand::runtime_in_hub;
@@ -37,29 +37,38 @@ use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::stop::Stop;
 use crate::targets;
 use crate::verdict::run_dir::{RunDir, cannot_write};
-use replay::{Replaying, Task};
+use replay::Replaying;
+use tasks::{Task, Tasks};
 
-const INSTANCES_MAX: usize = 20;
-/// A sample of the groups has about this many operations.
-const SAMPLED_OPERATIONS: usize = 1_500;
 /// So much of each log is kept of an instance that has failed.
 const LOG_BYTES_MAX: u64 = 1 << 20;
-/// After this time, instances are started only for differences that have had too few. A shrunk
-/// plan, whose difference is already known, gets no others at all.
-const LEARNING_TIME: Duration = Duration::from_secs(3);
 
 pub(super) struct Reference<'a> {
-    /// See [`setting_of`].
-    pub setting: Setting,
+    /// That of the run.
+    pub setting: &'a Setting,
     pub generator: Generator,
-    pub fabric: Arc<Fabric>,
+    pub network: &'a dyn Fn(&Setting) -> Result<Arc<Fabric>, String>,
     pub images: &'a Images,
     pub dir: &'a RunDir,
     pub stop: &'a Stop,
-    /// A crash state may follow any operation, so each needs a dump.
     pub has_crash_states: bool,
     /// See [`Plan::has_faults_between_bursts`](crate::plan::Plan::has_faults_between_bursts).
     pub are_faults_between_bursts: bool,
+}
+
+/// What all instances of one size share.
+struct Site {
+    setting: Setting,
+    fabric: Arc<Fabric>,
+    runtime: Option<Runtime>,
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
 }
 
 /// The run's history, and a checker that has seen all of it.
@@ -67,20 +76,6 @@ struct History<'a> {
     dir: &'a RunDir,
     checker: Dumps,
     last: Op,
-}
-
-/// The target at its smallest size, without faults.
-pub(super) fn setting_of(run: &Setting) -> Result<Setting, String> {
-    let mut setting = Setting {
-        nemesis: Vec::new(),
-        network: Default::default(),
-        ..run.clone()
-    };
-    setting.binaries.extend(run.references.clone());
-    if run.roles.is_empty() {
-        setting.nodes = targets::describe(&run.target)?.nodes.min;
-    }
-    Ok(setting)
 }
 
 /// Replaces an instance's directory with these logs.
@@ -139,9 +134,7 @@ impl Reference<'_> {
             // One of these is probably the cause, and would end the reference instance too.
             made.groups.values_mut().for_each(|it| it.unknown = None);
         }
-        let runtime = runtime_in_hub(&self.fabric)?;
-        let outcome = self.on_instances(&runtime, &Arc::new(made), run);
-        runtime.shutdown_background();
+        let outcome = self.on_instances(&Arc::new(made), run);
         let outcome = outcome.unwrap_or_else(|why| {
             StepOutcome::failed(
                 ProblemKind::Harness,
@@ -154,53 +147,45 @@ impl Reference<'_> {
         Ok(())
     }
 
-    /// Between bursts, each group is compared with itself across every fault, so a sample is
-    /// enough. That does not hold for another build, nor for an operation of unknown outcome.
-    fn first_groups(&self, made: &Made) -> BTreeMap<Group, Option<Position>> {
-        let setting = &self.setting;
-        let is_sampled = self.are_faults_between_bursts
-            && setting.origin.is_none()
-            && setting.references.is_empty();
-        let operations: usize = made.groups.values().map(|group| group.answered.len()).sum();
-        let step = if is_sampled { operations.div_ceil(SAMPLED_OPERATIONS).max(1) } else { 1 };
-        // The kind of a group depends on its number, which an odd step does not follow.
-        let all = made.groups.iter().enumerate();
-        let sample = all.filter(|(at, (_, made))| at % (step | 1) == 0 || made.unknown.is_some());
-        sample.map(|(_, (group, _))| (*group, None)).collect()
+    /// The target without faults, with this many nodes.
+    fn site(&self, nodes: usize) -> Result<Site, String> {
+        let mut setting = Setting {
+            nemesis: Vec::new(),
+            network: Default::default(),
+            nodes,
+            ..self.setting.clone()
+        };
+        setting.binaries.extend(self.setting.references.clone());
+        let fabric = (self.network)(&setting)?;
+        let runtime = Some(runtime_in_hub(&fabric)?);
+        Ok(Site {
+            setting,
+            fabric,
+            runtime,
+        })
     }
 
-    fn on_instances(
-        &self,
-        runtime: &Runtime,
-        made: &Arc<Made>,
-        run: &mut FinishedRun,
-    ) -> Result<StepOutcome, String> {
+    fn on_instances(&self, made: &Arc<Made>, run: &mut FinishedRun) -> Result<StepOutcome, String> {
         let mut history = History::read(self.dir)?;
-        let mut learning = None;
-        for number in 0..INSTANCES_MAX {
-            let mut task = Task {
-                groups: self.first_groups(made),
-                dumps_after_each: self.has_crash_states,
-                dumps_twice: number > 0,
-                lets_time_pass: number == 1,
-            };
-            if number >= if self.has_crash_states { INSTANCES_MIN } else { 1 } {
-                let mut suspects = history.checker.suspects();
-                let has_time = learning.get_or_insert_with(Instant::now).elapsed() < LEARNING_TIME
-                    && self.setting.origin.is_none();
-                suspects.retain(|it| has_time || !it.is_certain);
-                task.lets_time_pass = suspects
-                    .iter()
-                    .any(|it| it.may_be_time && it.instances == 1);
-                task.groups = suspects
-                    .iter()
-                    .filter_map(|it| Some((Group::from_name(&it.group)?, Some(it.until))))
-                    .collect();
-            }
-            if task.groups.is_empty() || self.stop.is_requested() {
-                break;
-            }
-            let (replays, outcome) = self.on_instance(runtime, made, task, run)?;
+        let mut tasks = Tasks::new(
+            self.setting,
+            made,
+            self.has_crash_states,
+            self.are_faults_between_bursts,
+        );
+        let fewest_nodes = if self.setting.roles.is_empty() {
+            targets::describe(&self.setting.target)?.nodes.min
+        } else {
+            self.setting.nodes
+        };
+        let mut last = None::<Site>;
+        while !self.stop.is_requested()
+            && let Some(task) = tasks.next(&history.checker)
+        {
+            let nodes = if task.uses_all_nodes { self.setting.nodes } else { fewest_nodes };
+            let fitting = last.take().filter(|site| site.setting.nodes == nodes);
+            let site = last.insert(fitting.map_or_else(|| self.site(nodes), Ok)?);
+            let (replays, outcome) = self.on_instance(site, made, task, run)?;
             history.add(replays)?;
             if outcome != StepOutcome::Done {
                 return Ok(outcome);
@@ -211,12 +196,13 @@ impl Reference<'_> {
 
     fn on_instance(
         &self,
-        runtime: &Runtime,
+        site: &Site,
         made: &Arc<Made>,
         task: Task,
         run: &mut FinishedRun,
     ) -> Result<(Vec<Replay>, StepOutcome), String> {
-        let (dir, target) = (self.dir.reference(), targets::build(&self.setting)?);
+        let (dir, target) = (self.dir.reference(), targets::build(&site.setting)?);
+        let runtime = site.runtime.as_ref().ok_or("its runtime has ended")?;
         fs::create_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
         // Syncs cost nothing in memory. A user's store may need a real file system.
         let is_in_memory =
@@ -227,7 +213,7 @@ impl Reference<'_> {
             ..Needs::default()
         };
         let cluster = Arc::new(Cluster::with_images(
-            Arc::clone(&self.fabric),
+            Arc::clone(&site.fabric),
             target,
             self.images,
             &dir,
@@ -258,10 +244,8 @@ impl Reference<'_> {
             return Err("its data does not fit in memory; lower --rate or --time-limit".to_owned());
         }
         let (mut replays, problem) = replayed.map_err(|error| error.to_string())??;
-        let crash = ending
-            .crashes
-            .first()
-            .map(|it| format!("in the reference instance, {it}"));
+        let crash = ending.crashes.first();
+        let crash = crash.map(|crash| format!("in the reference instance, {crash}"));
         if let Some(crash) = &crash {
             replays.iter_mut().for_each(|it| it.unanswered = None);
             if self.setting.references.is_empty() && run.crashes.is_empty() {

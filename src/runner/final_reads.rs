@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::expiry::has_expiry;
 use super::steps::{StepOutcome, StepProblem};
 use super::worker::Worker;
-use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, convergence};
+use super::{MUST_SUCCEED_WITHIN, RunContext, RunFacts, Unserved, convergence, copies};
 use crate::topology::node::NodeId;
 
 /// How long to wait for an element that no node shows. Only an element that some node has can be
@@ -69,6 +69,9 @@ pub(super) async fn make(
         });
     }
     let mut missing: Vec<_> = readers.join_all().await.into_iter().flatten().collect();
+    if missing.is_empty() {
+        copies::compare(context).await;
+    }
     if context.lacks_majority() {
         missing.clear();
     }

@@ -53,6 +53,8 @@ pub(crate) struct MadeOnGroup {
     pub answered: Vec<(usize, Operation)>,
     pub unknown: Option<(usize, Operation)>,
     pub dumps: Vec<Position>,
+    /// The operations that had no effect, as they were sent.
+    pub refused: Vec<(Position, Operation)>,
 }
 
 /// What the replicas of a group should come to show.
@@ -152,6 +154,19 @@ impl Groups {
         let mut state = self.state.lock();
         let clock_steps = state.clock_steps();
         match (call, &outcome) {
+            (GrammarCall::Op(operation), Outcome::Fail(_)) => {
+                if let Some(Followed { made, .. }) = state.groups.get_mut(&operation.group) {
+                    let operations = made.answered.len();
+                    made.refused.push((
+                        Position {
+                            operations,
+                            clock_steps,
+                        },
+                        operation.clone(),
+                    ));
+                    made.refused.dedup();
+                }
+            }
             (_, Outcome::Fail(_)) => {}
             (GrammarCall::Dump(_), Outcome::Ok(Some(it))) if bytes(it) > DUMP_BYTES_MAX => {
                 return Outcome::ClientBroken(format!(
@@ -215,6 +230,15 @@ impl Groups {
                 .filter(move |it| it.1.made.unknown.is_none() == is_known)
         };
         those(true).chain(those(false)).map(|it| *it.0).collect()
+    }
+
+    pub fn with_unknown_outcome(&self) -> Vec<Group> {
+        let state = self.state.lock();
+        let unknown = state
+            .groups
+            .iter()
+            .filter(|(_, followed)| followed.made.unknown.is_some());
+        unknown.map(|(group, _)| *group).collect()
     }
 
     pub fn dump(&self, group: Group) -> Dump {

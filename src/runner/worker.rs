@@ -43,6 +43,8 @@ pub struct Worker {
     extension: Duration,
     /// The time in the plan of the burst that the next call belongs to.
     burst: Option<Duration>,
+    /// The last burst for which it has made a grammar's call, and when it made the first.
+    burst_began_ns: Option<(Duration, i64)>,
     /// A grammar's call was not served, so the others up to this time would only wait in vain.
     given_up_until: Option<Duration>,
 }
@@ -99,6 +101,7 @@ impl Worker {
             result: None,
             extension: Duration::ZERO,
             burst: None,
+            burst_began_ns: None,
             given_up_until: None,
         }
     }
@@ -401,7 +404,11 @@ impl Worker {
             let served = self.call(call).await;
             let is_refused =
                 matches!(served, Err(Unserved::Unavailable(_))) && self.caller.process == process;
-            if !is_refused || Instant::now() >= deadline || self.waits_in_vain() {
+            if !is_refused
+                || Instant::now() >= deadline
+                || self.waits_in_vain()
+                || self.is_burst_served()
+            {
                 return served;
             }
             tokio::time::sleep(RETRY_PAUSE).await;

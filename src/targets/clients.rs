@@ -3,10 +3,12 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
 
+use super::description::grammar_secrets::GrammarSecrets;
 use super::description::{ClientKind, Description};
 use super::location::ClientLocation;
 use super::reading::Rules;
@@ -16,7 +18,7 @@ use super::session::{NodeClient, Session};
 use super::sql::client::SqlClient;
 use super::template::Template;
 use super::{Target, grpc, http_kv, sql, stdio, text};
-use crate::runner::client::{Client, Refusals};
+use crate::runner::client::{Client, Refusals, Silence};
 use crate::topology::node::NodeId;
 
 /// What all clients of one cluster have in common.
@@ -52,7 +54,13 @@ impl Shared {
 impl Target {
     pub fn connect(&self, location: ClientLocation) -> Box<dyn Client> {
         let client = self.client(location);
-        client.unwrap_or_else(|problem| Box::new(NoClient(problem)))
+        let client = client.unwrap_or_else(|problem| Box::new(NoClient(problem)));
+        let secrets = &self.description.grammar_secrets;
+        if secrets.is_empty() {
+            client
+        } else {
+            Box::new(WithSecrets(client, secrets.clone()))
+        }
     }
 
     pub(crate) fn refusals(&self) -> Refusals {
@@ -167,6 +175,49 @@ impl Target {
         let has_grammar = self.description.has_grammar(&self.workload);
         let at = if has_grammar { self.among_servers(location) } else { location.clone() };
         Some(SqlClient::new(at, dialect, database, render))
+    }
+}
+
+/// Puts the secrets back into a grammar's requests.
+struct WithSecrets(Box<dyn Client>, GrammarSecrets);
+
+impl Client for WithSecrets {
+    fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
+        let mut exposed = call.clone();
+        if let Call::Grammar { call } = &mut exposed {
+            call.requests_mut()
+                .into_iter()
+                .for_each(|request| self.1.expose(request));
+        }
+        Box::pin(async move { self.0.call(&exposed).await })
+    }
+
+    fn contacted(&self) -> Option<NodeId> {
+        self.0.contacted()
+    }
+
+    fn has_left_own_node(&self) -> bool {
+        self.0.has_left_own_node()
+    }
+
+    fn was_refused(&self) -> bool {
+        self.0.was_refused()
+    }
+
+    fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {
+        self.0.until_lock_lost()
+    }
+
+    fn has_seen_more(&self) -> bool {
+        self.0.has_seen_more()
+    }
+
+    fn is_started(&self) -> bool {
+        self.0.is_started()
+    }
+
+    fn silence(&mut self, grace: Duration) -> BoxFuture<'_, Silence> {
+        self.0.silence(grace)
     }
 }
 

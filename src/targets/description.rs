@@ -12,6 +12,7 @@ pub mod container;
 pub(crate) mod custom;
 mod expiry;
 mod grammar;
+pub(crate) mod grammar_secrets;
 pub mod grpc;
 mod hosts;
 pub mod http;
@@ -262,6 +263,8 @@ pub struct Description {
     /// The user's test program takes the place of the workloads.
     #[serde(skip)]
     pub(crate) has_program: bool,
+    #[serde(skip)]
+    pub(crate) grammar_secrets: grammar_secrets::GrammarSecrets,
     /// The directory of the target file. Relative paths are resolved against it.
     #[serde(skip)]
     pub dir: PathBuf,

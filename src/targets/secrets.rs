@@ -1,4 +1,4 @@
-//! Decides which of a target's options have secrets.
+//! Decides which of a target's options and headers have secrets.
 
 use super::describe;
 use crate::plan::Setting;
@@ -33,5 +33,23 @@ pub(crate) fn hide(setting: &mut Setting) {
     }
     for argument in &mut setting.asked {
         *argument = echoes::with_placeholders(argument);
+    }
+}
+
+/// A server may quote the headers and the metadata that it gets.
+#[cfg(can_run)]
+pub(crate) fn note_headers(client: &super::description::ClientKind) {
+    use super::description::ClientKind;
+    let headers = match client {
+        ClientKind::Http(api) => &api.headers,
+        ClientKind::Grpc(api) => &api.metadata,
+        _ => return,
+    };
+    for (name, template) in headers {
+        let value = template.render(|_| None);
+        if secret::names::may_be_secret_name(name) && !value.contains('{') {
+            // A scheme such as `Bearer` may come first.
+            echoes::note(value.rsplit(' ').next().unwrap_or_default());
+        }
     }
 }

@@ -15,6 +15,7 @@ pub use crate::compat::coverage::*;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::runner::steps::ProblemKind;
+use crate::runner::steps::RunStep;
 use crate::topology::Topology;
 
 /// The minimum number of values read per run. With this many reads, a bug that affects 10% of
@@ -174,7 +175,14 @@ fn nothing(findings: &VerdictInputs<'_>) -> Option<String> {
         (_, Some(report)) => report.unknown.as_deref()?,
         (_, None) => return None,
     };
-    Some(why.to_owned())
+    let steps = findings.facts.iter().flat_map(|facts| facts.steps.iter());
+    let of_reference = steps.filter(|(step, _)| **step == RunStep::Reference);
+    let mut problems = of_reference.flat_map(|(_, outcome)| outcome.problems());
+    Some(
+        problems
+            .next()
+            .map_or(why.to_owned(), |problem| format!("{why}; {}", problem.text)),
+    )
 }
 
 fn too_few((read, least): (u64, u64), since: &str, statistics: &Statistics) -> Option<String> {

@@ -23,6 +23,9 @@ pub const TESTS: &[Test] = tests![
     a_reference_must_replace_a_program_of_the_target,
     a_crash_needs_no_fault => finds(&["--with=bug=crashes"], 3, "cannot lock a note"),
     a_dump_has_a_limit,
+    written_data_that_varies_by_itself_is_a_finding,
+    a_lifetime_on_another_clock_gives_no_verdict,
+    a_secret_in_a_grammar_reaches_only_the_store,
     bursts_are_compared_across_each_kill_and_sampled_for_the_reference,
     released_plans_show_their_bug_until_it_is_fixed,
     [nightly]
@@ -157,6 +160,45 @@ fn a_probe_names_each_rule_that_never_succeeds() -> Outcome {
     );
     let lab = notes(|it| it.replace("\"/id\"", "\"/wrong\""))?;
     expect(&lab.faultbench(&probe), 0, "check `remember`");
+    Ok(())
+}
+
+/// The reference instances lose tags too, but other ones.
+fn written_data_that_varies_by_itself_is_a_finding() -> Outcome {
+    let lab = notes(|text| {
+        text.replace(
+            r#"[*note["tags"], argument]"#,
+            r#"[*note["tags"], argument][:9 * (os.urandom(1)[0] > 60)]"#,
+        )
+    })?;
+    expect(&until_failed(&lab, &[]), 1, "`tags` in the response");
+    Ok(())
+}
+
+fn a_lifetime_on_another_clock_gives_no_verdict() -> Outcome {
+    needs(&Lab::new()?, "clock")?;
+    let lab = notes(|text| text.replace("time.time()", "time.monotonic()"))?;
+    expect(&until_failed(&lab, &[]), 2, "remove `clock-steps-ms`");
+    Ok(())
+}
+
+fn a_secret_in_a_grammar_reaches_only_the_store() -> Outcome {
+    let secret = "Dummy4711Word";
+    let lab = notes(|text| {
+        let checked = "return note and argument.endswith('4711Word') and {";
+        text.replace("GET {key}", &format!("GET {{key}} ?token={secret}"))
+            .replace("return note and {", checked)
+    })?;
+    let ended = until_failed(&lab, &["--with=bug=loses-tags", KILLS]);
+    expect(&ended, 1, "?token={secret:token}");
+    for file in ["plan.json", "results.json", "history.jsonl", "report.html"] {
+        assert!(
+            !fs::read_to_string(lab.latest().join(file))
+                .unwrap()
+                .contains(secret),
+            "{file}"
+        );
+    }
     Ok(())
 }
 

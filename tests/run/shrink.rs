@@ -181,9 +181,16 @@ fn a_difference_is_shrunk_and_kept_as_a_test() -> Outcome {
         "needs all its calls",
     );
 
-    // A fixed store may refuse it. The case then passes although no dump changes.
+    // A store that refuses it may have a new name for it. Only the user knows if that is the fix.
     let refused = plan.replace(r#""text":"PUT "#, r#""text":"NO "#);
     std::fs::write(lab.path("plans/tags.json"), refused).unwrap();
+    expect(
+        &lab.faultbench(&["gate", "gate.toml"]),
+        4,
+        "the bug needs a successful `",
+    );
+    let gate = std::fs::read_to_string(lab.path("gate.toml")).unwrap();
+    std::fs::write(lab.path("gate.toml"), gate.replace("needs.operations", "#")).unwrap();
     expect(&lab.faultbench(&["gate", "gate.toml"]), 0, "");
     Ok(())
 }

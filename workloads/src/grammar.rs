@@ -6,6 +6,7 @@ mod expansion;
 mod generator;
 mod load;
 mod rules;
+mod samples;
 mod template;
 mod trial;
 mod written;

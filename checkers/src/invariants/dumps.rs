@@ -8,16 +8,26 @@
 //! | `admin` | requests that must change no dump | their responses |
 //! | any other | requests, one on each line | a list with the response to each |
 //!
+//! If a dump has reads with remembered values, its invocation is a map. `copy` then has the usual
+//! value, and `sent` has each such read as it was sent.
+//!
 //! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the
 //! planned operations, `clock-step`, and `reference` with a [`Replay`].
 
 mod comparison;
 mod difference;
+mod doubts;
+mod fields;
 mod findings;
 mod ignored;
+mod instance;
 mod mismatch;
 mod names;
+mod noise;
 mod recorded;
+mod responses;
+mod start;
+mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,10 +41,13 @@ use crate::history::CallId;
 use comparison::Comparison;
 pub use difference::nodes_agree;
 pub use ignored::{Ignore, Only};
+pub use instance::{Position, Replay};
 use mismatch::Mismatch;
 pub use names::*;
+use noise::Noise;
 use recorded::Recorded;
-pub use recorded::{Position, Replay};
+pub use recorded::Refusal;
+pub use written::is_word;
 
 /// A difference that could be chance counts once this many reference instances have agreed.
 pub const INSTANCES_MIN: usize = 6;
@@ -47,7 +60,7 @@ const LISTED_GROUPS_MAX: usize = 1000;
 #[derive(Default)]
 pub struct Dumps(Recorded);
 
-/// A group with a difference that more reference instances might show to be chance.
+/// A group with a difference, which more reference instances might explain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Suspect {
     pub group: String,
@@ -56,8 +69,11 @@ pub struct Suspect {
     pub instances: usize,
     /// They are enough for a finding.
     pub is_certain: bool,
+    pub may_be_chance: bool,
     /// Only a value differs, which may be a time.
     pub may_be_time: bool,
+    /// The difference is in the response to an operation, and in no dump.
+    pub is_in_response: bool,
 }
 
 fn is_certain(mismatch: &Mismatch<'_>) -> bool {
@@ -71,12 +87,15 @@ fn is_certain(mismatch: &Mismatch<'_>) -> bool {
 
 impl Dumps {
     pub fn suspects(&self) -> Vec<Suspect> {
-        let mut comparison = Comparison::of(&self.0);
-        let found = comparison
+        let noise = Noise::of(&self.0);
+        if doubts::why_incomparable(&self.0, &noise.ignored).is_some() {
+            return Vec::new();
+        }
+        let found = Comparison::of(&self.0, &noise.ignored)
             .mismatches(&Budget::unlimited())
             .unwrap_or_default();
         let mut counts = BTreeMap::new();
-        let first = found.iter().filter(|it| it.may_be_chance()).filter(|it| {
+        let first = found.iter().filter(|it| {
             let count = counts.entry(it.signature()).or_insert(0);
             *count += 1;
             *count <= GROUPS_PER_DIFFERENCE
@@ -87,9 +106,16 @@ impl Dumps {
                 until: it.position,
                 instances: it.instances(),
                 is_certain: is_certain(it),
+                is_in_response: it.operation.is_some(),
+                may_be_chance: it.may_be_chance(),
                 may_be_time: it.difference.kind == ignored::Kind::Value,
             })
             .collect()
+    }
+
+    /// By the index of their completions.
+    pub fn refusals(&self) -> &BTreeMap<u64, Refusal> {
+        &self.0.refusals
     }
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>) {
@@ -112,6 +138,8 @@ impl Dumps {
                 "make sure that these operations keep to their group, which they do not name";
             findings::add_list(report, "without_group", lead, self.0.without_group());
         }
+        // No fault is blamed for what had already happened before it.
+        found.sort_by_key(|mismatch| self.0.faults_before(mismatch.end));
         let mut seen = BTreeSet::new();
         let distinct = found
             .iter()
@@ -143,11 +171,26 @@ impl Checker for Dumps {
 
     fn finish(self: Box<Self>, budget: &Budget) -> Report {
         let mut report = Report::new(NAME, "the same data and responses as without faults");
-        let mut comparison = Comparison::of(&self.0);
-        match comparison.mismatches(budget) {
-            Ok(found) => self.add_findings(&mut report, found),
-            Err(exhausted) => report.doubt(exhausted.to_string()),
+        let mut noise = Noise::of(&self.0);
+        let doubtful = noise.doubtful();
+        let mut comparison = Comparison::of(&self.0, &noise.ignored);
+        match (
+            comparison.mismatches(budget),
+            doubts::why_incomparable(&self.0, &noise.ignored),
+        ) {
+            (Err(exhausted), _) => report.doubt(exhausted.to_string()),
+            (Ok(found), Some(why)) if !found.is_empty() => report.doubt(why),
+            (Ok(found), _) => self.add_findings(&mut report, found),
         }
+        let about_field = doubtful
+            .map(|(request, path, kind)| doubts::about_field(request, &path, kind, &self.0));
+        if let Some(why) = doubts::about_refusals(&self.0).or(about_field) {
+            report.doubt(why);
+        }
+        report.figure(
+            SERVED_BY_REFERENCE,
+            Vec::from_iter(self.0.served_by_reference()),
+        );
         report.figure("succeeded", self.0.requests(true));
         report.figure("groups", self.0.groups.len());
         report.figure("compared_with_earlier", comparison.with_earlier);
@@ -161,7 +204,7 @@ impl Checker for Dumps {
             &mut report,
             "varying",
             "ignored, because it varies by itself",
-            comparison.ignored.learned(),
+            noise.ignored.learned(),
         );
         report.figure(
             "ignored",
@@ -187,5 +230,7 @@ impl Checker for Dumps {
     }
 }
 
+#[cfg(test)]
+mod laws;
 #[cfg(test)]
 mod tests;

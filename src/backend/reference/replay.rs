@@ -1,40 +1,38 @@
 //! Gives one reference instance the operations of some groups.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::Value;
-use faultbench_checkers::dumps::{Position, Replay};
-use faultbench_workloads::grammar::{Generator, GrammarCall, Group, Operation, Remembered};
-use faultbench_workloads::{Call, Failure, Outcome, Workload};
+use faultbench_checkers::dumps::{self, Position, Replay};
+use faultbench_workloads::grammar::{Dump, Generator, GrammarCall, Group, Operation, Remembered};
+use faultbench_workloads::{Call, Outcome, Workload};
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::connection::{Connection, Instance, RETRY_PAUSE, Unanswered};
+use super::tasks::{Refused, Task};
 use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{Clocks, Testbed};
-use crate::runner::client::{Client, System};
+use crate::runner::client::System;
 use crate::runner::groups::{Made, MadeOnGroup};
 use crate::runner::stop::Stop;
 use crate::topology::node::NodeId;
 
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// A time in whole seconds changes during this pause.
-const TIME_PAUSE: Duration = Duration::from_millis(1100);
+/// An operation that the run has seen refused gets so many tries.
+const REFUSED_TRIES: usize = 2;
+/// An operation of unknown outcome has no response only if it fails this often.
+const UNKNOWN_TRIES: usize = 4;
+/// Beyond half of the groups and this number, errors are the instance's failure.
+const FAILED_GROUPS_MAX: usize = 4;
+const REFUSAL_PAUSE: Duration = Duration::from_millis(10);
 /// A process closes its connections a moment before it is seen to have ended.
 const EXIT_PAUSE: Duration = Duration::from_millis(250);
 /// The final updates of a run are unlikely to reach this number.
 const UNUSED_ROUND: u64 = 99_999;
-
-pub(super) struct Task {
-    /// Each with the position at which its replay may end early.
-    pub groups: BTreeMap<Group, Option<Position>>,
-    pub dumps_after_each: bool,
-    /// Each group's last dump is repeated, after operations on another group.
-    pub dumps_twice: bool,
-    pub lets_time_pass: bool,
-}
+/// How long the other nodes get to show what the one with the operations shows.
+const COPIES_PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) struct Replaying {
     pub cluster: Arc<Cluster>,
@@ -52,21 +50,20 @@ struct OnGroup<'a> {
     until: Option<Position>,
     remembered: Remembered,
     replay: Replay,
-    /// An operation has needed a value that this instance did not return.
+    /// Those that are yet to be sent.
+    refused: &'a [Refused],
+    /// The reads with a remembered value, as they were sent.
+    reads: BTreeSet<String>,
+    /// An operation has needed a value that this instance did not return, or the instance has
+    /// served one that the run has not.
     has_diverged: bool,
+    /// Why one of its operations got no response, although the instance went on serving.
+    failure: Option<Unanswered>,
 }
 
 struct Caller<'a> {
     of: &'a Replaying,
-    client: Box<dyn Client>,
-    tries: usize,
-}
-
-struct Unanswered {
-    f: &'static str,
-    why: String,
-    /// The store may have got the call.
-    was_sent: bool,
+    connection: Connection<'a>,
 }
 
 impl OnGroup<'_> {
@@ -85,10 +82,8 @@ impl OnGroup<'_> {
     }
 
     fn is_dumped(&self, clock_steps: usize) -> bool {
-        self.replay
-            .dumps
-            .last()
-            .is_some_and(|it| it.0 == self.position(clock_steps))
+        let last = self.replay.dumps.last().filter(|_| self.failure.is_none());
+        last.is_some_and(|(position, _)| *position == self.position(clock_steps))
     }
 }
 
@@ -101,9 +96,13 @@ impl Replaying {
                 remembered: self.generator.remembered(),
                 replay: Replay {
                     group: group.to_string(),
+                    has_lifetime: self.task.has_lifetimes,
                     ..Replay::default()
                 },
+                refused: self.task.refused.get(&group).map_or(&[], Vec::as_slice),
+                reads: BTreeSet::new(),
                 has_diverged: false,
+                failure: None,
                 group,
                 until,
             })
@@ -115,7 +114,17 @@ impl Replaying {
             problem = self.start_and_replay(&mut groups) => problem?,
             never = self.renew_clocks() => match never {},
         };
-        Ok((groups.into_iter().map(|it| it.replay).collect(), problem))
+        let mut sent = BTreeSet::new();
+        let finished = |mut group: OnGroup<'_>| {
+            group.replay.shared_read = group.reads.intersection(&sent).next().cloned();
+            sent.append(&mut group.reads);
+            group.replay
+        };
+        Ok((groups.into_iter().map(finished).collect(), problem))
+    }
+
+    fn servers(&self) -> usize {
+        self.cluster.topology().servers().count()
     }
 
     async fn renew_clocks(&self) -> Infallible {
@@ -127,10 +136,18 @@ impl Replaying {
 
     async fn start_and_replay(&self, groups: &mut [OnGroup<'_>]) -> Result<Option<String>, String> {
         self.cluster.bring_up(self.within).await?;
+        let node = NodeId(if self.task.uses_all_nodes { self.servers() - 1 } else { 0 });
+        let instance = Instance {
+            cluster: &self.cluster,
+            generator: &self.generator,
+            made: &self.made,
+            within: self.within,
+            unrelated_groups: Default::default(),
+            has_refused: Default::default(),
+        };
         let caller = |_| Caller {
             of: self,
-            client: self.cluster.connect(NodeId(0)),
-            tries: 0,
+            connection: Connection::new(&instance, node),
         };
         let mut callers = Vec::from_iter((0..self.clients).map(caller));
         for clock_steps in 0..self.made.held_ns.len().max(1) {
@@ -156,6 +173,12 @@ impl Replaying {
         groups: &mut [OnGroup<'_>],
         callers: &mut [Caller<'_>],
     ) -> Result<(), Unanswered> {
+        if clock_steps == 0 {
+            callers[0]
+                .connection
+                .send_unrelated_groups(self.task.unrelated_groups)
+                .await?;
+        }
         let mut all = Vec::new();
         for (some, caller) in groups
             .chunks_mut(groups.len().div_ceil(callers.len()).max(1))
@@ -164,13 +187,44 @@ impl Replaying {
             all.push(caller.answered(some, clock_steps));
         }
         try_join_all(all).await?;
+        // A store may fail now and then, which costs only that group.
+        let failed = groups
+            .iter()
+            .filter(|group| group.failure.is_some())
+            .count();
+        let is_hopeless =
+            failed == groups.len() || failed > FAILED_GROUPS_MAX.max(groups.len() / 2);
+        if let Some(failure) = groups
+            .iter_mut()
+            .filter(|_| is_hopeless)
+            .find_map(|group| group.failure.take())
+        {
+            return Err(failure);
+        }
         // One of these may hang the store, so they come one at a time.
         let caller = &mut callers[0];
         for group in &mut *groups {
             caller.unknown(group, clock_steps).await?;
         }
-        if !self.task.dumps_twice {
-            return Ok(());
+        match self.task.pause_before_repeat {
+            Some(pause) => self.repeat_dumps(clock_steps, groups, caller, pause).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn repeat_dumps(
+        &self,
+        clock_steps: usize,
+        groups: &mut [OnGroup<'_>],
+        caller: &mut Caller<'_>,
+        pause: Duration,
+    ) -> Result<(), Unanswered> {
+        let is_last = clock_steps + 1 >= self.made.held_ns.len();
+        let pause = if is_last { pause } else { Duration::ZERO };
+        for group in &mut *groups {
+            if !pause.is_zero() && !group.is_dumped(clock_steps) && group.failure.is_none() {
+                caller.dump(group, clock_steps).await?;
+            }
         }
         if !self
             .made
@@ -179,22 +233,95 @@ impl Replaying {
             .any(|it| u64::from(it.0) % (UNUSED_ROUND + 1) == UNUSED_ROUND)
         {
             for call in self.generator.final_updates(UNUSED_ROUND) {
-                caller.call(&call).await?;
+                // Only the time and the writes in between matter.
+                caller.connection.call_once(&call).await;
             }
         }
-        if self.task.lets_time_pass && self.made.held_ns.is_empty() {
-            sleep(TIME_PAUSE).await;
-        }
-        for group in groups {
+        sleep(pause).await;
+        for group in &mut *groups {
             if group.is_dumped(clock_steps) {
                 caller.dump(group, clock_steps).await?;
             }
         }
+        if self.task.uses_all_nodes {
+            let dumped = groups
+                .iter_mut()
+                .filter(|group| group.is_dumped(clock_steps));
+            self.dump_other_nodes(dumped.collect(), caller.connection.node)
+                .await;
+        }
         Ok(())
+    }
+
+    /// Leaves out a node that does not show its own copy.
+    async fn dump_other_nodes(&self, mut groups: Vec<&mut OnGroup<'_>>, own: NodeId) {
+        let deadline = Instant::now() + COPIES_PATIENCE;
+        groups
+            .iter_mut()
+            .for_each(|group| group.replay.of_other_nodes.clear());
+        for node in NodeId::all(self.servers()).filter(|node| *node != own) {
+            let mut client = self.cluster.connect(node);
+            for group in &mut groups {
+                let call = Call::from(GrammarCall::Dump(Dump {
+                    is_local: true,
+                    ..self.generator.dump(group.group, &group.remembered)
+                }));
+                let mut copy = None;
+                while let Ok(Outcome::Ok(returned)) = timeout(self.within, client.call(&call)).await
+                {
+                    let copy = copy.insert(call.ok_value(returned));
+                    let mut expected = group.replay.dumps.last().into_iter();
+                    let ignore = &self.generator.grammar.ignore;
+                    if Instant::now() >= deadline
+                        || expected.all(|(_, dump)| dumps::nodes_agree(ignore, dump, copy))
+                    {
+                        break;
+                    }
+                    sleep(RETRY_PAUSE).await;
+                }
+                let Some(copy) = copy else {
+                    break;
+                };
+                group.replay.of_other_nodes.push(copy);
+            }
+        }
     }
 }
 
 impl Caller<'_> {
+    /// Sends the operations that the run has seen refused at this position.
+    async fn refused(&mut self, group: &mut OnGroup<'_>, clock_steps: usize) {
+        while let Some((refused, later)) = group.refused.split_first()
+            && refused.position == group.position(clock_steps)
+            && !group.has_diverged
+            && let Some(sent) = group.remembered.fill(&refused.operation)
+        {
+            let (call, mut error) = (Call::from(GrammarCall::Op(sent)), None);
+            for _ in 0..REFUSED_TRIES {
+                match self.connection.call_once(&call).await {
+                    Outcome::Fail(failure) => error = Some(failure.reason().to_owned()),
+                    outcome => {
+                        let is_served = matches!(outcome, Outcome::Ok(_));
+                        group
+                            .replay
+                            .refusals
+                            .extend(is_served.then_some((refused.index, None)));
+                        group.has_diverged = true;
+                        return;
+                    }
+                }
+                sleep(REFUSAL_PAUSE).await;
+            }
+            group.replay.refusals.push((refused.index, error));
+            group.refused = later;
+        }
+    }
+
+    /// Whether the store has answered with an error, and neither hangs nor has crashed.
+    fn goes_on_after(&self, failure: &Unanswered, began: Instant) -> bool {
+        failure.was_sent && began.elapsed() < self.of.within && !self.of.cluster.has_crashed()
+    }
+
     /// Takes all groups to their next dump, so that they share the pause before it.
     async fn answered(
         &mut self,
@@ -202,23 +329,48 @@ impl Caller<'_> {
         clock_steps: usize,
     ) -> Result<(), Unanswered> {
         let is_always_due = self.of.task.dumps_after_each;
+        let has_dumps = self.of.task.refused.is_empty();
         let is_due = |it: &OnGroup<'_>| {
-            !it.is_dumped(clock_steps)
+            has_dumps
+                && it.failure.is_none()
+                && !it.is_dumped(clock_steps)
                 && (is_always_due || it.made.dumps.contains(&it.position(clock_steps)))
         };
+        let mut is_rested = self.of.task.pause_before_last.is_zero();
         loop {
+            let mut is_waiting = false;
             for group in &mut *groups {
+                self.refused(group, clock_steps).await;
                 while let Some((steps, operation)) =
                     group.made.answered.get(group.replay.responses.len())
                     && *steps == clock_steps
                     && group.goes_on(clock_steps)
                     && !is_due(group)
                 {
-                    self.operation(group, operation).await?;
+                    if group
+                        .until
+                        .is_some_and(|until| until.operations == group.replay.responses.len() + 1)
+                        && !is_rested
+                    {
+                        is_waiting = true;
+                        break;
+                    }
+                    let began = Instant::now();
+                    match self.operation(group, operation).await {
+                        Err(failure) if self.goes_on_after(&failure, began) => {
+                            (group.has_diverged, group.failure) = (true, Some(failure))
+                        }
+                        made => made?,
+                    }
+                    self.refused(group, clock_steps).await;
                 }
             }
             if !groups.iter().any(is_due) {
-                return Ok(());
+                if !is_waiting {
+                    return Ok(());
+                }
+                sleep(self.of.task.pause_before_last).await;
+                is_rested = true;
             }
             sleep(self.of.generator.settle()).await;
             for group in &mut *groups {
@@ -242,8 +394,25 @@ impl Caller<'_> {
         };
         sleep(self.of.generator.settle()).await;
         self.dump(group, clock_steps).await?;
-        let made = self.operation(group, operation).await;
-        made.inspect_err(|it| group.replay.unanswered = it.was_sent.then(|| it.why.clone()))?;
+        let (began, mut tries) = (Instant::now(), 1);
+        while let Err(failure) = self.operation(group, operation).await {
+            if tries == UNKNOWN_TRIES || !self.goes_on_after(&failure, began) {
+                group.replay.unanswered = failure.was_sent.then(|| failure.why.clone());
+                return Err(failure);
+            }
+            tries += 1;
+        }
+        if tries > 1 {
+            // An earlier try may have taken effect too.
+            group.replay.responses.pop();
+            group.failure = Some(Unanswered {
+                f: operation.name,
+                why: "only a later try got a response".to_owned(),
+                was_sent: true,
+            });
+            group.has_diverged = true;
+            return Ok(());
+        }
         sleep(self.of.generator.settle()).await;
         self.dump(group, clock_steps).await
     }
@@ -257,7 +426,10 @@ impl Caller<'_> {
             group.has_diverged = true;
             return Ok(());
         };
-        let responses = self.call(&GrammarCall::Op(sent).into()).await?;
+        if !self.of.task.pace.is_zero() {
+            sleep(self.of.task.pace).await;
+        }
+        let responses = self.connection.call(&GrammarCall::Op(sent).into()).await?;
         // The store's client has not seen the response to an operation of unknown outcome.
         if group.replay.responses.len() < group.made.answered.len() {
             group.remembered.note(operation, &responses);
@@ -271,45 +443,15 @@ impl Caller<'_> {
         group: &mut OnGroup<'_>,
         clock_steps: usize,
     ) -> Result<(), Unanswered> {
-        let dump = GrammarCall::Dump(self.of.generator.dump(group.group, &group.remembered));
-        let dump = self.call(&dump.into()).await?;
+        let dump = self.of.generator.dump(group.group, &group.remembered);
+        group
+            .reads
+            .extend(dump.reads_with_remembered().map(|(_, sent)| sent.clone()));
+        let dump = self
+            .connection
+            .call(&GrammarCall::Dump(dump).into())
+            .await?;
         group.replay.dumps.push((group.position(clock_steps), dump));
         Ok(())
-    }
-
-    /// Tries the next node while the call has certainly had no effect.
-    async fn call(&mut self, call: &Call) -> Result<Value, Unanswered> {
-        let (
-            Replaying {
-                cluster, within, ..
-            },
-            began,
-        ) = (self.of, Instant::now());
-        loop {
-            let (why, was_sent) = match timeout(*within, self.client.call(call)).await {
-                Ok(Outcome::Ok(returned)) => return Ok(call.ok_value(returned)),
-                Ok(Outcome::Fail(Failure::Unavailable(_)))
-                    if began.elapsed() < *within && !cluster.has_crashed() =>
-                {
-                    self.tries += 1;
-                    self.client =
-                        cluster.connect(NodeId(self.tries % cluster.topology().servers().count()));
-                    sleep(RETRY_PAUSE).await;
-                    continue;
-                }
-                Ok(Outcome::Fail(failure)) => (failure.reason().to_owned(), false),
-                Ok(Outcome::ClientEnded(why) | Outcome::ClientBroken(why)) => (why, false),
-                Ok(Outcome::Info(why) | Outcome::Malformed(why)) => (why, true),
-                Err(_) => (
-                    format!("no response within {within:?} (--recovery-deadline)"),
-                    true,
-                ),
-            };
-            return Err(Unanswered {
-                f: call.f(),
-                why,
-                was_sent,
-            });
-        }
     }
 }

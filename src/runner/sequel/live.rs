@@ -303,7 +303,9 @@ impl Live<'_> {
         if self.has_only_read {
             return Ok(());
         }
-        self.worker.dump_all(self.patience()).await
+        self.worker.dump_all(self.patience()).await?;
+        crate::runner::copies::compare(self.context).await;
+        Ok(())
     }
 
     /// Sending it again could apply it twice. The final updates show whether a server takes any.

@@ -12,6 +12,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{RETRY_PAUSE, Unserved, Worker};
+use crate::runner::client::Refusals;
 use crate::runner::groups::{Expected, Groups};
 use crate::runner::queue::Tally;
 use crate::runner::{MUST_SUCCEED_WITHIN, RunContext};
@@ -97,6 +98,11 @@ impl Worker {
         }
         let _shared = groups.clock.read().await;
         tally.note_issued();
+        if self.burst != self.burst_began_ns.map(|(burst, _)| burst) {
+            self.burst_began_ns = self
+                .burst
+                .map(|burst| (burst, self.context.time_ns(Instant::now())));
+        }
         let (patience, is_dump) = (self.patience(), matches!(call, GrammarCall::Dump(_)));
         let (call, deadline) = (Call::from(call), Instant::now() + patience);
         // A dump can be repeated, as after a restart has broken the connection.
@@ -118,6 +124,16 @@ impl Worker {
             self.given_up_until = if has_waited { Some(Duration::MAX) } else { self.burst };
         }
         self.replace_if_stuck().await;
+    }
+
+    /// Whether its node has served an operation of this burst. An error that the client of a
+    /// target file takes for a temporary one may then be the store's response, and last.
+    pub(super) fn is_burst_served(&self) -> bool {
+        let served_ns = self.context.answers.last_update_ns(self.caller.node);
+        self.context.system.refusals() != Refusals::Handled
+            && self
+                .burst_began_ns
+                .is_some_and(|(_, began_ns)| served_ns >= Some(began_ns))
     }
 
     /// How long a call of the load waits for a store that does not serve. A shrunk plan needs each
@@ -185,7 +201,11 @@ impl Worker {
         Ok(())
     }
 
-    async fn dump(&mut self, dump: &Dump, patience: Duration) -> Result<Value, Unserved> {
+    pub(in crate::runner) async fn dump(
+        &mut self,
+        dump: &Dump,
+        patience: Duration,
+    ) -> Result<Value, Unserved> {
         let deadline = Instant::now() + patience;
         let call = GrammarCall::Dump(dump.clone());
         let has_no_copy = |why: &Unserved| dump.is_local && matches!(why, Unserved::Declined(_));

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
+use faultbench_checkers::dumps;
+
 use super::aims::Aiming;
 use crate::backend;
 use crate::faults::trigger::{Event, FileEvent, Operation, Side};
@@ -13,6 +15,7 @@ use crate::series::reruns::rate::{MEASURED_RUNS, REPEATS_MIN};
 use crate::series::reruns::reliable::{Candidates, Variation};
 use crate::series::reruns::runner::{Reproduction, Reruns, Seeding, StopReason};
 use crate::series::reruns::{self, Aim, Change, Rate, again};
+use crate::verdict::requests::Requests;
 use crate::verdict::results::Results;
 use crate::verdict::{Exit, Symptom};
 
@@ -144,8 +147,34 @@ impl Measured {
 
     /// Only what has happened in every run, since a fixed store must not lack it by chance.
     pub fn needs(&self) -> Conditions {
-        Conditions::common_to(self.conditions.iter().cloned())
+        let mut needs = Conditions::common_to(self.conditions.iter().cloned());
+        let used = self
+            .example
+            .as_ref()
+            .map(requests_of_finding)
+            .unwrap_or_default();
+        needs.operations = &needs.operations & &used;
+        needs
     }
+}
+
+/// The names of the operations behind a run's first finding, and of the read that shows it.
+fn requests_of_finding(run: &Results) -> BTreeSet<String> {
+    let Some(finding) = run
+        .report
+        .as_ref()
+        .and_then(|report| report.findings.first())
+    else {
+        return BTreeSet::new();
+    };
+    let operations = Requests::of_finding(finding).unwrap_or_default().operations;
+    let read = finding
+        .subject()
+        .and_then(|subject| subject.split(dumps::BEFORE_FIELD).next());
+    operations
+        .into_iter()
+        .chain(read.map(str::to_owned))
+        .collect()
 }
 
 /// The plan as a case runs it.

@@ -31,6 +31,9 @@ pub struct Conditions {
     /// The other such files of the build that had the bug. They cannot replace one of `files`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub other_files: BTreeSet<String>,
+    /// The names of a grammar's operations and reads that succeed on the reference instance.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub operations: BTreeSet<String>,
 }
 
 fn names(pattern: &str, file: &str) -> bool {
@@ -57,6 +60,7 @@ impl Conditions {
             election: all.election && run.election,
             files: all.files.zip(run.files).map(|(all, own)| &all & &own),
             files_before_fault: &all.files_before_fault & &run.files_before_fault,
+            operations: &all.operations & &run.operations,
             ..all
         });
         let mut common = common.unwrap_or_default();
@@ -87,6 +91,7 @@ impl Conditions {
             files_before_fault: &gone & &self.files_before_fault,
             files: Some(gone).filter(|it| !it.is_empty()),
             other_files: BTreeSet::new(),
+            operations: &self.operations - &run.operations,
         }
     }
 
@@ -102,9 +107,9 @@ impl Conditions {
     /// If a run lacks only files, and has a new one for each, these may be their new names.
     pub(crate) fn renamed_in<'a>(&self, run: &'a Conditions) -> Option<BTreeSet<&'a str>> {
         let missing = self.missing_in(run);
-        let gone = missing
-            .files
-            .filter(|_| missing.faults.is_empty() && !missing.election)?;
+        let gone = missing.files.filter(|_| {
+            missing.faults.is_empty() && !missing.election && missing.operations.is_empty()
+        })?;
         let old = self.files.iter().flatten().chain(&self.other_files);
         let mut new = BTreeSet::new();
         for file in gone {
@@ -126,6 +131,11 @@ impl Conditions {
             (name, times) => format!("the fault {} {times} times", quoted(name)),
         }));
         all.extend(self.election.then(|| "an election".to_owned()));
+        all.extend(
+            self.operations
+                .iter()
+                .map(|name| format!("a successful {}", quoted(name))),
+        );
         all.extend(self.files.iter().map(|files| {
             let when = if files.is_subset(&self.files_before_fault) {
                 " before the last fault"
@@ -152,12 +162,19 @@ mod tests {
 
     fn run() -> impl Strategy<Value = Conditions> {
         let faults = some_of(&["kill", "kill:leader", "kill x2", "power"]);
-        (faults, any::<bool>(), some_of(&["./a", "./b", "./wal/*"])).prop_map(|it| Conditions {
-            faults: it.0,
-            election: it.1,
-            files: Some(it.2),
-            ..Conditions::default()
-        })
+        (
+            faults,
+            any::<bool>(),
+            some_of(&["./a", "./b", "./wal/*"]),
+            some_of(&["GET", "PUT"]),
+        )
+            .prop_map(|it| Conditions {
+                faults: it.0,
+                election: it.1,
+                files: Some(it.2),
+                operations: it.3,
+                ..Conditions::default()
+            })
     }
 
     proptest! {

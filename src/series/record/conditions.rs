@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use faultbench_checkers::dumps;
+use serde::Deserialize;
+
 use crate::faults::node_states::NodeStates;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::faults::FaultRecord;
@@ -86,6 +89,13 @@ impl Conditions {
             had.files_before_fault = before.cloned().collect();
             (had.files, had.other_files) = (Some(earlier), later);
         }
+        let served = run
+            .report
+            .as_ref()
+            .and_then(|report| report.figures.get(dumps::SERVED_BY_REFERENCE));
+        had.operations = served
+            .and_then(|names| BTreeSet::deserialize(names).ok())
+            .unwrap_or_default();
         had
     }
 }

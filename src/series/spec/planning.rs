@@ -306,6 +306,7 @@ impl RunSpec {
         setting
             .images
             .extend(PlannedImage::of_archives(&absolute_paths(&self.images)?));
+        take_present_ignore(setting);
         if *setting != before {
             setting.asked.clear();
         }
@@ -417,6 +418,23 @@ impl RunSpec {
         )?;
         targets::build(&plan.setting).map_err(PlanError::Options)?;
         Ok(plan)
+    }
+}
+
+/// What is harmless is a fact about today's store, so a stored plan has no say in it.
+fn take_present_ignore(setting: &mut Setting) {
+    let stored = setting
+        .custom_workload
+        .as_mut()
+        .and_then(|workload| workload.grammar.as_mut());
+    if let Some(stored) = stored
+        && let Ok(mut target) = targets::describe(&setting.target)
+        && let Some(present) = target
+            .workload
+            .remove(&setting.workload)
+            .and_then(|workload| workload.grammar)
+    {
+        stored.ignore = present.ignore;
     }
 }
 

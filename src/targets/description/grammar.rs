@@ -72,6 +72,9 @@ impl Description {
     pub(super) fn complete_grammars(&mut self, text: &str) -> Result<(), String> {
         let options = Vec::from_iter(self.options.keys().map(String::as_str));
         for (name, workload) in &mut self.workload {
+            if let Some(grammar) = &mut workload.grammar {
+                self.grammar_secrets.take_from(grammar, text);
+            }
             let completed = workload
                 .grammar
                 .iter_mut()

@@ -99,6 +99,34 @@ impl fmt::Display for Group {
     }
 }
 
+impl Dump {
+    /// The reads that have a remembered value, with and without their placeholders.
+    pub fn reads_with_remembered(&self) -> impl Iterator<Item = &(Name, String)> {
+        let group = self.group.to_string();
+        let reads = self.reads.iter().filter(|(read, _)| read.contains('#'));
+        reads.filter(move |(read, sent)| read.replace(dumps::GROUP, &group) != *sent)
+    }
+
+    fn value(&self) -> Value {
+        let copy = match (self.is_retry, self.is_local) {
+            (true, _) => Value::str(dumps::RETRY),
+            (_, true) => Value::str(dumps::LOCAL),
+            _ => Value::Nil,
+        };
+        let sent = self.reads_with_remembered();
+        let sent = Vec::from_iter(sent.map(|(read, sent)| (Value::str(read), Value::str(sent))));
+        if sent.is_empty() {
+            return copy;
+        }
+        let fields = [(dumps::COPY, copy), (dumps::SENT, Value::Map(sent))];
+        Value::Map(
+            fields
+                .map(|(name, value)| (Value::keyword(name), value))
+                .into(),
+        )
+    }
+}
+
 impl GrammarCall {
     /// A dump as a plan has it.
     pub fn dump(group: Group) -> GrammarCall {
@@ -112,6 +140,14 @@ impl GrammarCall {
         match self {
             GrammarCall::Op(it) | GrammarCall::Admin(it) => it.sent.split('\n').collect(),
             GrammarCall::Dump(it) => it.reads.iter().map(|(_, read)| &**read).collect(),
+            GrammarCall::ClockStepMs(_) => Vec::new(),
+        }
+    }
+
+    pub fn requests_mut(&mut self) -> Vec<&mut String> {
+        match self {
+            GrammarCall::Op(operation) | GrammarCall::Admin(operation) => vec![&mut operation.sent],
+            GrammarCall::Dump(dump) => dump.reads.iter_mut().map(|(_, read)| read).collect(),
             GrammarCall::ClockStepMs(_) => Vec::new(),
         }
     }
@@ -144,9 +180,7 @@ impl GrammarCall {
                 Value::str(&it.text.replace(dumps::GROUP, &it.group.to_string()))
             }
             GrammarCall::Op(it) | GrammarCall::Admin(it) => Value::str(&it.sent),
-            GrammarCall::Dump(it) if it.is_retry => Value::str(dumps::RETRY),
-            GrammarCall::Dump(it) if it.is_local => Value::str(dumps::LOCAL),
-            GrammarCall::Dump(_) => Value::Nil,
+            GrammarCall::Dump(dump) => dump.value(),
             GrammarCall::ClockStepMs(ms) => Value::Int((*ms).into()),
         }
     }

@@ -39,7 +39,8 @@ pub struct Generator {
     without: BTreeSet<Name>,
     /// The rules whose alternatives are operations, even where a script calls one.
     request_rules: BTreeSet<usize>,
-    reads: Vec<Name>,
+    /// Each with the position of its entry under `dump`.
+    pub(super) reads: Vec<(usize, Name)>,
     rate_per_s: u32,
 }
 
@@ -55,7 +56,7 @@ fn each(rules: &mut Rules, key: &str, all: &[Alternative]) -> Result<Vec<usize>,
     all.iter().enumerate().map(add).collect()
 }
 
-fn reads(rules: &mut Rules, dump: &[String]) -> Result<Vec<Name>, GrammarError> {
+fn reads(rules: &mut Rules, dump: &[String]) -> Result<Vec<(usize, Name)>, GrammarError> {
     let dump = Vec::from_iter(dump.iter().cloned().map(Alternative::Text));
     let mut reads = Vec::new();
     for (entry, rule) in each(rules, "dump", &dump)?.into_iter().enumerate() {
@@ -74,14 +75,14 @@ fn reads(rules: &mut Rules, dump: &[String]) -> Result<Vec<Name>, GrammarError> 
                      fewer keys in a group, or a read that returns many at once"
                 )));
             }
-            reads.push(intern(&read));
+            reads.push((entry, intern(&read)));
             if !choices.advance() {
                 break;
             }
         }
     }
     let mut seen = BTreeSet::new();
-    reads.retain(|it| seen.insert(*it));
+    reads.retain(|(_, read)| seen.insert(*read));
     Ok(reads)
 }
 
@@ -122,7 +123,9 @@ impl Generator {
 
     /// Whether any read of a dump names its group.
     pub fn names_group(&self) -> bool {
-        self.reads.iter().any(|it| it.contains(dumps::GROUP))
+        self.reads
+            .iter()
+            .any(|(_, read)| read.contains(dumps::GROUP))
     }
 
     /// Of a group that has had no operation.
@@ -132,10 +135,22 @@ impl Generator {
 
     /// A dump as it is sent.
     pub fn dump(&self, group: Group, remembered: &Remembered) -> Dump {
-        let filled = |read: &Name| Some((*read, remembered.filled(read, group, false)?));
+        self.part_of_dump(|_| true, group, remembered)
+    }
+
+    /// The same with only some of the entries under `dump`, by their positions.
+    pub fn part_of_dump(
+        &self,
+        is_wanted: impl Fn(usize) -> bool,
+        group: Group,
+        remembered: &Remembered,
+    ) -> Dump {
+        let filled =
+            |(_, read): &(usize, Name)| Some((*read, remembered.filled(read, group, false)?));
+        let reads = self.reads.iter().filter(|(entry, _)| is_wanted(*entry));
         Dump {
             group,
-            reads: self.reads.iter().filter_map(filled).collect(),
+            reads: reads.filter_map(filled).collect(),
             ..Dump::default()
         }
     }

@@ -41,6 +41,10 @@ pub struct Grammar {
     pub settle_ms: Option<u32>,
     /// How long the final dumps wait for a replica that makes no progress.
     pub replica_lag_ms: Option<u32>,
+    /// The alternatives that are switched off, under `ops`, `dump` or the name of their rule. With
+    /// this table, `probe --update` corrects the grammar.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub off: Option<BTreeMap<String, Vec<Alternative>>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +94,20 @@ impl Alternative {
 }
 
 impl Grammar {
+    /// Every text that can become a part of a request.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let lists = [&mut self.ops, &mut self.first, &mut self.admin];
+        let tables = self
+            .rules
+            .values_mut()
+            .chain(self.off.iter_mut().flat_map(BTreeMap::values_mut));
+        let alternatives = lists.into_iter().chain(tables).flatten();
+        let texts =
+            alternatives.map(|(Alternative::Text(text) | Alternative::Table { text, .. })| text);
+        let patterns = self.ignore.iter_mut().map(|ignore| &mut ignore.request);
+        texts.chain(&mut self.dump).chain(patterns)
+    }
+
     /// Adds the grammar that `include` names. Its own entries keep their positions, apart from
     /// those of `first`.
     pub fn add(&mut self, included: Grammar) {

@@ -1,22 +1,21 @@
-//! Learns what varies by itself, and then finds each group's first difference.
+//! Finds each group's first difference.
 
 use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::difference::{Differ, Difference};
+use super::difference::{Difference, Found};
 use super::ignored::{Ignored, Kind, Scope};
-use super::mismatch::{Found, Mismatch};
-use super::names::{CHANGED, DIFFERS, GROUP, NO_RESPONSE, PARTIAL, REPLICAS_DIFFER};
-use super::recorded::{Dump, Group, Instance, Operation, Position, Reads, Recorded};
+use super::instance::{Instance, Position};
+use super::mismatch::Mismatch;
+use super::names::{CHANGED, DIFFERS, NO_RESPONSE, PARTIAL, REPLICAS_DIFFER};
+use super::recorded::{Dump, Group, Recorded};
+use super::responses::Reads;
 use crate::check::budget::{Budget, Exhausted};
-
-/// One thing can hide another: the order of rows shows only once their ids are ignored.
-const LEARNING_ROUNDS: usize = 3;
 
 pub(super) struct Comparison<'a> {
     recorded: &'a Recorded,
-    pub ignored: Ignored<'a>,
+    ignored: &'a Ignored<'a>,
     /// The numbers of dumps that were compared.
     pub with_earlier: u64,
     pub between_nodes: u64,
@@ -24,171 +23,26 @@ pub(super) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    pub fn of(recorded: &'a Recorded) -> Comparison<'a> {
-        let mut comparison = Comparison {
+    pub fn of(recorded: &'a Recorded, ignored: &'a Ignored<'a>) -> Comparison<'a> {
+        Comparison {
             recorded,
-            ignored: Ignored::of(&recorded.ignore),
+            ignored,
             with_earlier: 0,
             between_nodes: 0,
             with_reference: 0,
-        };
-        for instance in recorded.groups.values().flat_map(|it| &it.instances) {
-            for pair in instance.dumps.windows(2).filter(|it| it[0].0 == it[1].0) {
-                comparison.learn_from_dumps(&pair[0].1, &pair[1].1, Scope::OneNode);
-            }
         }
-        for pair in recorded.empty.windows(2) {
-            comparison.learn_from_dumps(&pair[0].reads, &pair[1].reads, Scope::Nodes);
-        }
-        let groups = recorded.groups.values();
-        for name in Vec::from_iter(groups.flat_map(|it| comparison.random_choices(it))) {
-            comparison
-                .ignored
-                .learn(name, String::new(), Kind::Value, Scope::Instances);
-        }
-        for group in recorded.groups.values() {
-            for other in group.instances.iter().skip(1) {
-                comparison.learn_from_instances(group, &group.instances[0], other);
-            }
-        }
-        comparison
-    }
-
-    fn learn(
-        &mut self,
-        name: &'a str,
-        Difference { path, kind, .. }: Difference<'a>,
-        scope: Scope,
-    ) {
-        match kind {
-            // A process may seed its hash tables when it starts.
-            Kind::Order => self.ignored.learn(name, path, kind, Scope::OneNode),
-            Kind::Structure | Kind::Names if scope == Scope::OneNode => {}
-            Kind::Structure | Kind::Names | Kind::Value => {
-                self.ignored.learn(name, path, kind, scope)
-            }
-        }
-    }
-
-    /// The names of operations that have returned different things which the group had written.
-    /// Unlike a new id or a time, such a choice may change what follows.
-    fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
-        let first_choice = |other: &'a Instance| {
-            let responses = group.instances[0].responses.iter().zip(&other.responses);
-            group.operations.iter().zip(responses).enumerate().find_map(
-                |(at, (operation, (a, b)))| {
-                    let was_written = |it: &Option<&Json>| {
-                        it.is_some_and(|value| {
-                            group.operations[..at].iter().any(|it| it.has_word(value))
-                        })
-                    };
-                    let mut found = self.in_responses(group, operation, a, b).into_iter();
-                    found
-                        .any(|it| it.1.kind == Kind::Value && it.1.sides.iter().all(was_written))
-                        .then_some(&*operation.name)
-                },
-            )
-        };
-        group
-            .instances
-            .iter()
-            .skip(1)
-            .filter_map(first_choice)
-            .collect()
-    }
-
-    fn learn_from_dumps(&mut self, one: &'a Reads, other: &'a Reads, scope: Scope) {
-        for _ in 0..LEARNING_ROUNDS {
-            for (read, difference) in self.in_dumps(one, other, scope) {
-                self.learn(read, difference, scope);
-            }
-        }
-    }
-
-    fn learn_from_instances(&mut self, group: &'a Group, one: &'a Instance, other: &'a Instance) {
-        let mut alike = 0;
-        for (operation, (a, b)) in group
-            .operations
-            .iter()
-            .zip(one.responses.iter().zip(&other.responses))
-        {
-            for _ in 0..LEARNING_ROUNDS {
-                for (_, difference) in self.in_responses(group, operation, a, b) {
-                    self.learn(&operation.name, difference, Scope::Instances);
-                }
-            }
-            if a != b && self.is_random(group, operation) {
-                break;
-            }
-            alike += 1;
-        }
-        for (position, reads) in other.dumps.iter().filter(|it| it.0.operations <= alike) {
-            if let Some(first) = one.dump_at(*position) {
-                self.learn_from_dumps(first, reads, Scope::Instances);
-            }
-        }
-    }
-
-    fn in_dumps<'v>(&self, one: &'v Reads, other: &'v Reads, scope: Scope) -> Vec<Found<'v>> {
-        let mut found = Vec::new();
-        for (at, (read, a)) in one.iter().enumerate() {
-            let same = other
-                .get(at)
-                .into_iter()
-                .chain(other)
-                .find(|it| it.0 == *read);
-            if let Some((_, b)) = same.filter(|it| !Arc::ptr_eq(a, &it.1)) {
-                let all = Differ::new(&self.ignored, read, &[read], scope).all(a, b);
-                found.extend(all.into_iter().map(|it| (&**read, it)));
-            }
-        }
-        found
     }
 
     /// Prefers the difference that is least likely to be chance.
-    fn first_in_dumps(&self, one: &'a Reads, other: &'a Reads, scope: Scope) -> Option<Found<'a>> {
-        self.in_dumps(one, other, scope)
-            .into_iter()
-            .min_by_key(|it| it.1.kind)
-    }
-
-    fn differ(&self, group: &Group, operation: &'a Operation, request: &str) -> Differ<'_> {
-        let [request, whole] = [request, &operation.text].map(|it| it.replace(&group.name, GROUP));
-        Differ::new(
-            &self.ignored,
-            &operation.name,
-            &[&request, &whole],
-            Scope::Instances,
-        )
-    }
-
-    fn in_responses(
+    fn first_in_dumps(
         &self,
         group: &Group,
-        operation: &'a Operation,
-        one: &'a Json,
-        other: &'a Json,
-    ) -> Vec<Found<'a>> {
-        let mut found = Vec::new();
-        for (at, request) in operation
-            .text
-            .split('\n')
-            .enumerate()
-            .filter(|(at, _)| one[at] != other[at])
-        {
-            let all = self
-                .differ(group, operation, request)
-                .all(&one[at], &other[at]);
-            found.extend(all.into_iter().map(|it| (request, it)));
-        }
-        found
-    }
-
-    fn is_random(&self, group: &Group, operation: &'a Operation) -> bool {
-        operation
-            .text
-            .split('\n')
-            .any(|it| self.differ(group, operation, it).is_random())
+        dumps: [&'a Reads; 2],
+        scope: Scope,
+    ) -> Option<Found<'a>> {
+        let all = self.ignored.in_dumps(group, dumps, scope);
+        all.into_iter()
+            .min_by_key(|(_, difference)| difference.kind)
     }
 
     /// The first mismatch of each group, those with the fewest operations first.
@@ -196,7 +50,11 @@ impl<'a> Comparison<'a> {
         let (mut all, mut meter) = (Vec::new(), budget.meter());
         for group in self.recorded.groups.values() {
             meter.step(0)?;
-            let found = [self.against_itself(group), self.against_reference(group)];
+            let found = [
+                self.against_itself(group),
+                self.after_either_outcome(group),
+                self.against_reference(group),
+            ];
             all.extend(
                 found
                     .into_iter()
@@ -220,7 +78,8 @@ impl<'a> Comparison<'a> {
                         None => (&dumps[0], Scope::Nodes, &mut self.between_nodes),
                     };
                 *count += 1;
-                let Some(found) = self.first_in_dumps(&earlier.reads, &dump.reads, scope) else {
+                let Some(found) = self.first_in_dumps(group, [&earlier.reads, &dump.reads], scope)
+                else {
                     continue;
                 };
                 let is_last = |it: &Dump| {
@@ -235,13 +94,32 @@ impl<'a> Comparison<'a> {
                     Some((
                         REPLICAS_DIFFER,
                         it,
-                        self.first_in_dumps(&it.reads, &dump.reads, Scope::Nodes)?,
+                        self.first_in_dumps(group, [&it.reads, &dump.reads], Scope::Nodes)?,
                     ))
                 });
                 let (anomaly, expected, found) = other.unwrap_or((CHANGED, earlier, found));
                 return Some(Mismatch {
                     dumps: Some([expected, dump]),
                     ..Mismatch::of_dump(anomaly, group, dump, found)
+                });
+            }
+        }
+        None
+    }
+
+    /// An operation of unknown outcome may take effect or not, but alike on all nodes. It may do so
+    /// between two nodes' dumps, so only those count that were repeated until the nodes agreed.
+    fn after_either_outcome(&mut self, group: &'a Group) -> Option<Mismatch<'a>> {
+        group.unknown()?;
+        let mut repeated = group.dumps.iter().filter(|dump| dump.is_retry);
+        let last = repeated.next_back()?;
+        for earlier in repeated.filter(|dump| dump.position == last.position) {
+            self.between_nodes += 1;
+            let dumps = [&earlier.reads, &last.reads];
+            if let Some(found) = self.first_in_dumps(group, dumps, Scope::Nodes) {
+                return Some(Mismatch {
+                    dumps: Some([earlier, last]),
+                    ..Mismatch::of_dump(REPLICAS_DIFFER, group, last, found)
                 });
             }
         }
@@ -274,12 +152,13 @@ impl<'a> Comparison<'a> {
             };
             let expected = instance.responses.get(at)?;
             if let Some(found) = self
-                .in_responses(group, operation, expected, responses)
+                .ignored
+                .in_responses(group, operation, [expected, responses])
                 .into_iter()
                 .next()
             {
                 return Some(Mismatch::of_operation(DIFFERS, group, at, found));
-            } else if expected != responses && self.is_random(group, operation) {
+            } else if expected != responses && self.ignored.is_random(group, operation) {
                 return None;
             }
             for dump in group
@@ -289,7 +168,9 @@ impl<'a> Comparison<'a> {
             {
                 let expected = instance.dump_at(dump.position)?;
                 self.with_reference += 1;
-                if let Some(found) = self.first_in_dumps(expected, &dump.reads, Scope::Instances) {
+                if let Some(found) =
+                    self.first_in_dumps(group, [expected, &dump.reads], Scope::Instances)
+                {
                     return Some(Mismatch::of_dump(DIFFERS, group, dump, found));
                 }
             }
@@ -304,7 +185,7 @@ impl<'a> Comparison<'a> {
         at: usize,
     ) -> Option<Mismatch<'a>> {
         let operation = &group.operations[at];
-        if self.is_random(group, operation) {
+        if self.ignored.is_random(group, operation) {
             return None;
         }
         // After a step of the clock, its effect would also depend on when it came.
@@ -322,8 +203,10 @@ impl<'a> Comparison<'a> {
             .filter(|it| it.position == position(at + 1))
         {
             self.with_reference += 1;
-            let [from_before, from_after] =
-                [before, after].map(|it| self.in_dumps(it, &dump.reads, Scope::Instances));
+            let [from_before, from_after] = [before, after].map(|it| {
+                self.ignored
+                    .in_dumps(group, [it, &dump.reads], Scope::Instances)
+            });
             let is_in_both = |it: &Found<'_>| from_before.iter().any(|other| other.0 == it.0);
             let found = from_after.into_iter().min_by_key(|it| !is_in_both(it));
             if let Some(found) = found.filter(|_| !from_before.is_empty()) {
@@ -351,10 +234,12 @@ impl<'a> Comparison<'a> {
         // The empty group lacks the reads that need a remembered value.
         let mut firsts = empty.iter().chain(group.dumps.first().map(|it| &it.reads));
         firsts.any(|first| {
-            group
-                .dumps
-                .iter()
-                .any(|it| !self.in_dumps(first, &it.reads, scope).is_empty())
+            group.dumps.iter().any(|it| {
+                !self
+                    .ignored
+                    .in_dumps(group, [first, &it.reads], scope)
+                    .is_empty()
+            })
         })
     }
 

@@ -1,10 +1,14 @@
 //! Finds where two responses to one request differ.
 
+use std::sync::Arc;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Map, Value as Json};
 
 use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
-use super::names::ERROR;
+use super::names::{ERROR, GROUP};
+use super::recorded::{Group, Operation};
+use super::responses::{Reads, is_refusal};
 use crate::Value;
 use crate::history::json;
 
@@ -18,26 +22,25 @@ pub(super) struct Difference<'a> {
     pub sides: [Option<&'a Json>; 2],
 }
 
+/// A request with a difference. Its first side is the expected one.
+pub(super) type Found<'a> = (&'a str, Difference<'a>);
+
 /// Compares the responses to one request.
-pub(super) struct Differ<'a> {
+struct Differ<'a> {
+    group: &'a Group,
     ignored: &'a Ignored<'a>,
     declared: Vec<&'a Ignore>,
     name: &'a str,
     scope: Scope,
 }
 
-pub(super) fn is_refusal(response: &Json) -> bool {
-    response
-        .as_object()
-        .is_some_and(|it| it.len() == 1 && it.contains_key(ERROR))
-}
-
 /// Whether two nodes' dumps are the same, apart from the declared differences.
 pub fn nodes_agree(declared: &[Ignore], one: &Value, other: &Value) -> bool {
     let (ignored, one, other) = (Ignored::of(declared), json::of(one), json::of(other));
+    let group = Group::default();
     one.as_object().into_iter().flatten().all(|(read, own)| {
         *own == other[read]
-            || Differ::new(&ignored, read, &[read], Scope::Nodes)
+            || Differ::new(&ignored, &group, read, &[read], Scope::Nodes)
                 .all(own, &other[read])
                 .is_empty()
     })
@@ -58,10 +61,90 @@ fn without_moved(mut found: Vec<Difference<'_>>) -> Vec<Difference<'_>> {
     found
 }
 
+impl Difference<'_> {
+    /// Whether only one side has a word that the group has written.
+    pub fn has_word_of(&self, group: &Group) -> bool {
+        let is_in_name = self
+            .missing
+            .is_some_and(|name| group.has_written_word(name));
+        let mut sides = self.sides.into_iter().flatten();
+        match self.kind {
+            Kind::Order => false,
+            Kind::Names => is_in_name,
+            Kind::Structure | Kind::Value => {
+                is_in_name || sides.any(|side| group.has_word_in(side))
+            }
+        }
+    }
+}
+
+impl Ignored<'_> {
+    /// The differences that count, each with its read.
+    pub fn in_dumps<'v>(
+        &self,
+        group: &Group,
+        [one, other]: [&'v Reads; 2],
+        scope: Scope,
+    ) -> Vec<Found<'v>> {
+        let mut found = Vec::new();
+        for (at, (read, own)) in one.iter().enumerate() {
+            let mut candidates = other.get(at).into_iter().chain(other);
+            if let Some((_, same)) = candidates.find(|(name, _)| name == read)
+                && !Arc::ptr_eq(own, same)
+            {
+                let all = Differ::new(self, group, read, &[read], scope).all(own, same);
+                found.extend(all.into_iter().map(|difference| (&**read, difference)));
+            }
+        }
+        found
+    }
+
+    /// The differences that count, each with its request.
+    pub fn in_responses<'v>(
+        &self,
+        group: &Group,
+        operation: &'v Operation,
+        [one, other]: [&'v Json; 2],
+    ) -> Vec<Found<'v>> {
+        let mut found = Vec::new();
+        for (at, request) in operation.text.split('\n').enumerate() {
+            if one[at] != other[at] {
+                let all =
+                    Differ::of_request(self, group, operation, request).all(&one[at], &other[at]);
+                found.extend(all.into_iter().map(|difference| (request, difference)));
+            }
+        }
+        found
+    }
+
+    pub fn is_random(&self, group: &Group, operation: &Operation) -> bool {
+        let mut requests = operation.text.split('\n');
+        requests.any(|request| Differ::of_request(self, group, operation, request).is_random())
+    }
+}
+
 impl<'a> Differ<'a> {
-    /// What was learned goes by the `name`, and a declared entry may match any of the `texts`.
-    pub fn new(
+    fn of_request(
         ignored: &'a Ignored<'a>,
+        group: &'a Group,
+        operation: &'a Operation,
+        request: &str,
+    ) -> Differ<'a> {
+        let [request, whole] =
+            [request, &operation.text].map(|text| text.replace(&group.name, GROUP));
+        Differ::new(
+            ignored,
+            group,
+            &operation.name,
+            &[&request, &whole],
+            Scope::Instances,
+        )
+    }
+
+    /// What was learned goes by the `name`, and a declared entry may match any of the `texts`.
+    fn new(
+        ignored: &'a Ignored<'a>,
+        group: &'a Group,
         name: &'a str,
         texts: &[&str],
         scope: Scope,
@@ -70,17 +153,18 @@ impl<'a> Differ<'a> {
         Differ {
             declared: ignored.declared.iter().filter(applies).collect(),
             ignored,
+            group,
             name,
             scope,
         }
     }
 
-    pub fn all<'v>(&self, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
+    fn all<'v>(&self, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
         self.at("", one, other)
     }
 
     /// Whether the response varies as a whole, and not only in a field such as an id.
-    pub fn is_random(&self) -> bool {
+    fn is_random(&self) -> bool {
         self.is_skipped("") || self.varies("", Kind::Value) || self.varies("", Kind::Structure)
     }
 
@@ -93,6 +177,15 @@ impl<'a> Differ<'a> {
     fn varies(&self, path: &str, kind: Kind) -> bool {
         kind == Kind::Order && self.declared.iter().any(|it| it.is_at(path))
             || self.ignored.varies(self.name, path, kind, self.scope)
+    }
+
+    /// What was learned never covers a word that the group has written. A refusal is the
+    /// exception, since it is learned only where no data is at stake.
+    fn counts(&self, found: &Difference<'_>) -> bool {
+        !self.varies(&found.path, found.kind)
+            || !self.ignored.is_choice(self.name)
+                && !found.sides.into_iter().flatten().any(is_refusal)
+                && found.has_word_of(self.group)
     }
 
     fn at<'v>(&self, path: &str, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
@@ -109,11 +202,9 @@ impl<'a> Differ<'a> {
                 }
                 let sorted = self.of_pairs(path, self.sorted(path, a), self.sorted(path, b));
                 if !sorted.is_empty() {
-                    return without_moved(if self.varies(path, Kind::Order) {
-                        sorted
-                    } else {
-                        in_place
-                    });
+                    let has_only_orders = sorted.iter().all(|found| found.kind == Kind::Order);
+                    let is_unordered = has_only_orders || self.varies(path, Kind::Order);
+                    return without_moved(if is_unordered { sorted } else { in_place });
                 }
                 Kind::Order
             }
@@ -134,7 +225,7 @@ impl<'a> Differ<'a> {
             missing: None,
             sides: [Some(one), Some(other)],
         };
-        Vec::from_iter((!self.varies(path, kind)).then_some(found))
+        Vec::from_iter(self.counts(&found).then_some(found))
     }
 
     fn of_pairs<'v>(
@@ -168,14 +259,14 @@ impl<'a> Differ<'a> {
         }
         let [a, b] = [0, 1].map(|side| Vec::from_iter(unpaired.iter().filter_map(|it| it.1[side])));
         let kind = if a.len() == b.len() { Kind::Names } else { Kind::Structure };
-        if !self.varies(path, kind) {
-            found.extend(unpaired.into_iter().map(|(name, sides)| Difference {
-                path: path.to_owned(),
-                kind,
-                missing: Some(name),
-                sides,
-            }));
-        } else if kind == Kind::Names {
+        let unpaired = unpaired.into_iter().map(|(name, sides)| Difference {
+            path: path.to_owned(),
+            kind,
+            missing: Some(name),
+            sides,
+        });
+        found.extend(unpaired.filter(|difference| self.counts(difference)));
+        if kind == Kind::Names && self.varies(path, kind) {
             let below = format!("{path}/*");
             found.extend(without_moved(self.of_pairs(
                 &below,
@@ -188,12 +279,15 @@ impl<'a> Differ<'a> {
 
     fn sorted<'v>(&self, path: &str, items: impl IntoIterator<Item = &'v Json>) -> Vec<&'v Json> {
         let mut items = Vec::from_iter(items);
-        items.sort_by_cached_key(|it| self.sort_key(path, it));
+        items.sort_by_cached_key(|it| {
+            [true, false].map(|sorts_all| self.sort_key(path, it, sorts_all))
+        });
         items
     }
 
-    /// The same text for two values that differ only in what is ignored.
-    fn sort_key(&self, path: &str, value: &Json) -> String {
+    /// The same text for two values that differ only in what is ignored. With `sorts_all`, they may
+    /// also differ in orders that are yet to be learned.
+    fn sort_key(&self, path: &str, value: &Json, sorts_all: bool) -> String {
         match value {
             _ if is_refusal(value) => ERROR.to_owned(),
             Json::Object(fields) => {
@@ -203,20 +297,27 @@ impl<'a> Differ<'a> {
                 let kept = fields.filter(|(path, _)| !self.is_skipped(path));
                 let any = self.varies(path, Kind::Names).then(|| format!("{path}/*"));
                 let kept = kept.map(|(path, it)| (any.clone().unwrap_or(path), it));
-                let mut keys = Vec::from_iter(
-                    kept.map(|(path, it)| format!("{path}={}", self.sort_key(&path, it))),
-                );
+                let mut keys =
+                    Vec::from_iter(kept.map(|(path, it)| {
+                        format!("{path}={}", self.sort_key(&path, it, sorts_all))
+                    }));
                 keys.sort_unstable();
                 keys.join(",")
             }
             Json::Array(items) => {
-                let mut keys = Vec::from_iter(items.iter().map(|it| self.sort_key(path, it)));
-                if self.varies(path, Kind::Order) {
+                let mut keys =
+                    Vec::from_iter(items.iter().map(|it| self.sort_key(path, it, sorts_all)));
+                if sorts_all || self.varies(path, Kind::Order) {
                     keys.sort_unstable();
                 }
                 format!("[{}]", keys.join(","))
             }
-            _ if !value.is_null() && self.varies(path, Kind::Value) => String::new(),
+            _ if !value.is_null()
+                && self.varies(path, Kind::Value)
+                && !self.group.has_word_in(value) =>
+            {
+                String::new()
+            }
             Json::Number(number) => number.to_string().trim_end_matches(".0").to_owned(),
             _ => value.to_string(),
         }

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::ignored::{Ignore, Kind, Only, matches};
 use super::mismatch::Mismatch;
-use super::names::{CHANGED, GROUP, NO_RESPONSE, PARTIAL};
+use super::names::{CHANGED, NO_RESPONSE, PARTIAL};
 use super::recorded::{Operation, Recorded};
 use crate::check::report::{Finding, Report};
 
@@ -14,7 +14,7 @@ const CONTEXT_CHARS: usize = 40;
 const CITED_OPERATIONS_MAX: usize = 8;
 const WARNED_ITEMS_MAX: usize = 20;
 
-fn excerpt(text: &str, start: usize) -> String {
+pub(super) fn excerpt(text: &str, start: usize) -> String {
     let cut = |is_cut| if is_cut { "…" } else { "" };
     let shown = String::from_iter(text.chars().skip(start).take(SHOWN_CHARS_MAX));
     let has_more = text.chars().count() > start + SHOWN_CHARS_MAX;
@@ -158,7 +158,7 @@ fn steps(mismatch: &Mismatch<'_>, recorded: &Recorded, request: &str) -> Vec<Jso
 }
 
 pub(super) fn of(mismatch: &Mismatch<'_>, recorded: &Recorded) -> Finding {
-    let request = mismatch.request.replace(GROUP, &mismatch.group.name);
+    let request = mismatch.sent();
     let (title, summary) = title_and_summary(mismatch, &request);
     let count = mismatch.position.operations;
     let last = &mismatch.group.operations[count.saturating_sub(CITED_OPERATIONS_MAX)..count];

@@ -52,6 +52,8 @@ pub(super) struct Ignored<'a> {
     pub declared: &'a [Ignore],
     /// Each has the name of a request, and a path.
     learned: BTreeSet<(&'a str, String, Kind, Scope)>,
+    /// The names of the operations that pick among written values at random.
+    choices: BTreeSet<&'a str>,
 }
 
 pub(super) fn matches(pattern: &str, text: &str) -> bool {
@@ -113,6 +115,25 @@ impl<'a> Ignored<'a> {
 
     pub fn learn(&mut self, name: &'a str, path: String, kind: Kind, scope: Scope) {
         self.learned.insert((name, path, kind, scope));
+    }
+
+    pub fn learn_choice(&mut self, name: &'a str) {
+        self.choices.insert(name);
+        self.learn(name, String::new(), Kind::Value, Scope::Instances);
+    }
+
+    pub fn is_choice(&self, name: &str) -> bool {
+        self.choices.contains(name)
+    }
+
+    /// What varies, unless by choice, with its request and its path.
+    pub fn entries(&self) -> Vec<(&'a str, String, Kind)> {
+        let all = self
+            .learned
+            .iter()
+            .filter(|(name, ..)| !self.is_choice(name));
+        all.map(|(name, path, kind, _)| (*name, path.clone(), *kind))
+            .collect()
     }
 
     pub fn varies(&self, name: &str, path: &str, kind: Kind, scope: Scope) -> bool {

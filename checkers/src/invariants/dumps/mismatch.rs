@@ -1,13 +1,11 @@
 //! The place at which a group has first gone wrong.
 
-use super::difference::Difference;
+use super::difference::{Difference, Found};
 use super::ignored::Kind;
-use super::names::{BEFORE_FIELD, NO_RESPONSE, first_words};
-use super::recorded::{Dump, Group, Instance, Operation, Position};
+use super::instance::{Instance, Position};
+use super::names::{BEFORE_FIELD, GROUP, NO_RESPONSE, first_words};
+use super::recorded::{Dump, Group, Operation};
 use crate::check::words::Moment;
-
-/// A request with a difference. Its first side is the expected one.
-pub(super) type Found<'a> = (&'a str, Difference<'a>);
 
 pub(super) struct Mismatch<'a> {
     pub anomaly: &'static str,
@@ -60,6 +58,20 @@ impl<'a> Mismatch<'a> {
         }
     }
 
+    /// The request as the store got it.
+    pub fn sent(&self) -> String {
+        let dump = self
+            .group
+            .dumps
+            .iter()
+            .find(|dump| dump.end.index == self.end.index);
+        let mut reads = dump.into_iter().flat_map(|dump| &dump.sent);
+        match reads.find(|(read, _)| read == self.request) {
+            Some((_, sent)) => sent.clone(),
+            None => self.request.replace(GROUP, &self.group.name),
+        }
+    }
+
     /// Data that appears or disappears in the store itself is never put down to chance.
     pub fn may_be_chance(&self) -> bool {
         self.anomaly != NO_RESPONSE
@@ -104,6 +116,12 @@ impl<'a> Mismatch<'a> {
     pub fn instances(&self) -> usize {
         let has_come = |it: &&Instance| match self.operation {
             Some(_) => it.responses.len() >= self.position.operations,
+            // An instance stops at an operation of unknown outcome, before any later clock step.
+            None if self.group.unknown().is_some()
+                && it.responses.len() == self.group.operations.len() =>
+            {
+                true
+            }
             None => it.dump_at(self.position).is_some(),
         };
         self.group.instances.iter().filter(has_come).count()

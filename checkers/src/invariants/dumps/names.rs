@@ -5,6 +5,9 @@ pub const NAME: &str = "dumps";
 pub const DUMP: &str = "read";
 pub const LOCAL: &str = "local";
 pub const RETRY: &str = "retry";
+/// The fields in the invocation of a dump that has reads with remembered values.
+pub const COPY: &str = "copy";
+pub const SENT: &str = "sent";
 pub const ADMIN: &str = "admin";
 pub const GRAMMAR: &str = "grammar";
 pub const CLOCK_STEP: &str = "clock-step";
@@ -13,6 +16,9 @@ pub const REFERENCE: &str = "reference";
 pub const ERROR: &str = "error";
 /// Stands for the group's name in the reads of a dump.
 pub const GROUP: &str = "{group}";
+
+/// The figure with the names of the operations and reads that work without faults.
+pub const SERVED_BY_REFERENCE: &str = "served_by_reference";
 
 pub const CHANGED: &str = "changed-dump";
 pub const REPLICAS_DIFFER: &str = "replicas-differ";

@@ -3,38 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-use super::difference::is_refusal;
 use super::ignored::Ignore;
-use super::names::{ADMIN, CLOCK_STEP, DUMP, GRAMMAR, REFERENCE, RETRY, first_words};
+use super::instance::{Instance, Position};
+use super::names::{ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, REFERENCE, RETRY, SENT, first_words};
+use super::responses::{Reads, Responses, has_refusal, is_refusal};
+use super::start::Starts;
 use crate::check::OpError;
 use crate::check::words::Moment;
 use crate::history::json;
 use crate::{Op, OpType, Process, Value};
-
-/// All that a group's state may depend on.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Position {
-    pub operations: usize,
-    pub clock_steps: usize,
-}
-
-/// What one reference instance has returned for one group.
-#[derive(Debug, Clone, Default)]
-pub struct Replay {
-    pub group: String,
-    /// For each operation that the store has answered, and then for one of unknown outcome.
-    pub responses: Vec<Value>,
-    pub dumps: Vec<(Position, Value)>,
-    /// Why the next operation has no response.
-    pub unanswered: Option<String>,
-}
-
-/// Each read with its response. Equal ones are shared, since most of them repeat.
-pub(super) type Reads = Vec<(Arc<str>, Arc<Json>)>;
 
 pub(super) struct Operation {
     pub name: String,
@@ -52,13 +33,10 @@ pub(super) struct Dump {
     pub reads: Reads,
     pub node: String,
     pub is_local: bool,
+    pub is_retry: bool,
+    /// Each read with a remembered value, and how it was sent.
+    pub sent: Vec<(String, String)>,
     pub end: Moment,
-}
-
-pub(super) struct Instance {
-    pub responses: Vec<Arc<Json>>,
-    pub dumps: Vec<(Position, Reads)>,
-    pub unanswered: Option<String>,
 }
 
 #[derive(Default)]
@@ -72,6 +50,23 @@ pub(super) struct Group {
     is_closed: bool,
 }
 
+/// An operation that had no effect, although its node served those before and after it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    pub group: String,
+    /// The number of its group's operations before it.
+    pub operations: usize,
+    pub text: String,
+    pub error: String,
+}
+
+#[derive(Default)]
+struct Invocation {
+    index: u64,
+    text: String,
+    sent: Vec<(String, String)>,
+}
+
 #[derive(Default)]
 pub(super) struct Recorded {
     pub groups: BTreeMap<String, Group>,
@@ -79,6 +74,15 @@ pub(super) struct Recorded {
     /// The dumps before the first operation.
     pub empty: Vec<Dump>,
     pub empty_group: String,
+    /// It has no name, and has written nothing.
+    pub no_group: Group,
+    /// By the index of their completions.
+    pub refusals: BTreeMap<u64, Refusal>,
+    /// For each node that has served an operation since a fault last began or ended, the refusals
+    /// that have followed.
+    serving: BTreeMap<String, Vec<(u64, Refusal)>>,
+    fault_begins: Vec<u64>,
+    pub starts: Starts,
     /// Faults and steps of the clock in words, each with its index.
     pub events: Vec<(u64, String)>,
     pub last_fault_end: Option<u64>,
@@ -87,51 +91,10 @@ pub(super) struct Recorded {
     /// For each node that was asked for its own copy, whether it has ever shown one.
     pub copies: BTreeMap<String, bool>,
     clock_steps: usize,
-    /// The index and the value of each process's open invocation.
-    invoked: FxHashMap<Process, (u64, String)>,
-    /// Whether each kind of operation, and each read, has ever succeeded.
+    invoked: FxHashMap<Process, Invocation>,
+    /// Whether each kind of operation has ever succeeded.
     successes: BTreeMap<String, bool>,
-    reads: FxHashMap<Arc<str>, bool>,
-    responses: FxHashSet<Arc<Json>>,
-}
-
-impl Replay {
-    /// The value of its event.
-    pub fn into_value(self) -> Value {
-        let number = |it: usize| Value::Int(it as i64);
-        let dump = |(at, dump): (Position, Value)| {
-            Value::List(vec![number(at.operations), number(at.clock_steps), dump])
-        };
-        let fields = [
-            ("group", Value::str(&self.group)),
-            ("responses", Value::List(self.responses)),
-            (
-                "dumps",
-                Value::List(self.dumps.into_iter().map(dump).collect()),
-            ),
-            (
-                "unanswered",
-                self.unanswered.as_deref().map_or(Value::Nil, Value::str),
-            ),
-        ];
-        Value::Map(
-            fields
-                .map(|(name, value)| (Value::keyword(name), value))
-                .into(),
-        )
-    }
-}
-
-impl Operation {
-    pub fn has_word(&self, value: &Json) -> bool {
-        let word = value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned);
-        self.text.match_indices(&word).any(|(at, _)| {
-            !self.text[..at].ends_with(char::is_alphanumeric)
-                && !self.text[at + word.len()..].starts_with(char::is_alphanumeric)
-        })
-    }
+    responses: Responses,
 }
 
 impl Group {
@@ -139,23 +102,6 @@ impl Group {
     pub fn unknown(&self) -> Option<&Operation> {
         self.operations.last().filter(|it| it.responses.is_none())
     }
-}
-
-impl Instance {
-    pub fn dump_at(&self, position: Position) -> Option<&Reads> {
-        self.dumps
-            .iter()
-            .find(|it| it.0 == position)
-            .map(|it| &it.1)
-    }
-}
-
-/// The response to a transaction may list those of its steps.
-fn has_refusal(responses: &Json) -> bool {
-    is_refusal(responses)
-        || responses
-            .as_array()
-            .is_some_and(|it| it.iter().any(has_refusal))
 }
 
 impl Recorded {
@@ -166,9 +112,13 @@ impl Recorded {
         if op.kind == OpType::Invoke {
             return self.invoke(op, name);
         }
-        let (begin, text) = self.invoked.remove(&op.process).unwrap_or_default();
+        let invocation = self.invoked.remove(&op.process).unwrap_or_default();
         if op.f == DUMP {
-            return if op.kind == OpType::Ok { self.dump(op, name, &text) } else { Ok(()) };
+            return if op.kind == OpType::Ok { self.dump(op, name, invocation) } else { Ok(()) };
+        }
+        let (begin, text) = (invocation.index, invocation.text);
+        if op.f != ADMIN {
+            self.note_refusal(op, name, &text);
         }
         if op.kind == OpType::Ok
             && op.value.as_items().map(<[_]>::len) != Some(text.split('\n').count())
@@ -178,7 +128,15 @@ impl Recorded {
                 "a list with one response for each request",
             ));
         }
-        let responses = (op.kind == OpType::Ok).then(|| self.shared(&op.value));
+        let responses = (op.kind == OpType::Ok).then(|| self.responses.shared(&op.value));
+        if let Some(responses) = &responses {
+            self.starts.note(
+                op.node.as_deref().unwrap_or_default(),
+                [begin, op.index],
+                responses,
+                false,
+            );
+        }
         let kind = if op.f == ADMIN {
             first_words(&text.replace(name, " "))
         } else {
@@ -204,8 +162,39 @@ impl Recorded {
         Ok(())
     }
 
+    fn note_refusal(&mut self, op: &Op, name: &str, text: &str) {
+        let node = op.node.as_deref().unwrap_or_default();
+        if op.kind == OpType::Ok {
+            let refused = self.serving.insert(node.to_owned(), Vec::new());
+            self.refusals.extend(refused.into_iter().flatten());
+        } else if op.kind == OpType::Fail
+            && let Some(refused) = self.serving.get_mut(node)
+            && let Some(group) = self
+                .groups
+                .get(name)
+                .filter(|group| group.unknown().is_none())
+            && let Some(error) = op
+                .error
+                .as_ref()
+                .and_then(|error| error.as_items()?.last()?.as_name())
+        {
+            let refusal = Refusal {
+                group: name.to_owned(),
+                operations: group.operations.len(),
+                text: text.to_owned(),
+                error: error.to_owned(),
+            };
+            refused.push((op.index, refusal));
+        }
+    }
+
     fn invoke(&mut self, op: &Op, name: &str) -> Result<(), OpError> {
-        let text = op.value.as_name().or((op.f == DUMP).then_some(""));
+        let text = op
+            .value
+            .get(COPY)
+            .unwrap_or(&op.value)
+            .as_name()
+            .or((op.f == DUMP).then_some(""));
         let text = text.ok_or_else(|| OpError::wrong_value(op, "the text of its requests"))?;
         if self.groups.get(name).is_some_and(|it| it.is_busy) && op.f != ADMIN {
             let problem = format!("another operation on group {name} is still open");
@@ -228,13 +217,19 @@ impl Recorded {
         {
             self.copies.entry(node.to_string()).or_default();
         }
-        self.invoked
-            .insert(op.process.clone(), (op.index, text.to_owned()));
+        let sent = op.value.get(SENT).map(json::of);
+        let sent = sent.and_then(|sent| BTreeMap::deserialize(sent).ok());
+        let invocation = Invocation {
+            index: op.index,
+            text: text.to_owned(),
+            sent: sent.into_iter().flatten().collect(),
+        };
+        self.invoked.insert(op.process.clone(), invocation);
         Ok(())
     }
 
-    fn dump(&mut self, op: &Op, name: &str, invoked: &str) -> Result<(), OpError> {
-        let reads = self.reads(&op.value);
+    fn dump(&mut self, op: &Op, name: &str, invocation: Invocation) -> Result<(), OpError> {
+        let reads = self.responses.reads(&op.value);
         let mut dump = Dump {
             reads: reads
                 .ok_or_else(|| OpError::wrong_value(op, "a map from each read to its response"))?,
@@ -243,9 +238,15 @@ impl Recorded {
                 clock_steps: self.clock_steps,
             },
             node: op.node.as_deref().unwrap_or_default().to_owned(),
-            is_local: !invoked.is_empty(),
+            is_local: !invocation.text.is_empty(),
+            is_retry: invocation.text == RETRY,
+            sent: invocation.sent,
             end: Moment::of(op),
         };
+        if let Some((_, first)) = dump.reads.first() {
+            self.starts
+                .note(&dump.node, [invocation.index, op.index], first, true);
+        }
         self.copies
             .extend(dump.is_local.then(|| (dump.node.clone(), true)));
         if self.groups.is_empty() {
@@ -260,7 +261,7 @@ impl Recorded {
                 .dumps
                 .iter()
                 .rposition(|it| it.is_local && it.node == dump.node);
-            if let Some(early) = early.filter(|_| invoked == RETRY) {
+            if let Some(early) = early.filter(|_| dump.is_retry) {
                 group.dumps.remove(early);
             }
             dump.position.operations = group.operations.len();
@@ -269,37 +270,17 @@ impl Recorded {
         Ok(())
     }
 
-    fn shared(&mut self, response: &Value) -> Arc<Json> {
-        let response = json::of(response);
-        self.responses.get(&response).cloned().unwrap_or_else(|| {
-            let response = Arc::new(response);
-            self.responses.insert(Arc::clone(&response));
-            response
-        })
-    }
-
-    fn reads(&mut self, dump: &Value) -> Option<Reads> {
-        let Value::Map(entries) = dump else {
-            return None;
-        };
-        let read = |(read, response): &(Value, Value)| {
-            let (read, response) = (read.as_name()?, self.shared(response));
-            let read = self
-                .reads
-                .get_key_value(read)
-                .map_or_else(|| read.into(), |it| Arc::clone(it.0));
-            *self.reads.entry(Arc::clone(&read)).or_default() |= !is_refusal(&response);
-            Some((read, response))
-        };
-        entries.iter().map(read).collect()
-    }
-
     pub fn event(&mut self, op: &Op) {
         let field = |name| op.value.get(name).and_then(Value::as_name);
         let is_read = match &*op.f {
             _ if op.process == Process::NEMESIS => {
+                self.serving.clear();
+                self.starts.note_fault();
                 match field("event").zip(field("what")) {
-                    Some(("begin", what)) => self.events.push((op.index, what.to_owned())),
+                    Some(("begin", what)) => {
+                        self.events.push((op.index, what.to_owned()));
+                        self.fault_begins.push(op.index);
+                    }
                     // Crash states come from the whole run, whenever their recording is noted.
                     Some(("end", _)) if op.f == "crash-states" => self.has_crash_states = true,
                     Some(("end", _)) => self.last_fault_end = Some(op.index),
@@ -328,48 +309,57 @@ impl Recorded {
                     .map(|it| self.ignore = it)
                     .is_ok()
             }
-            REFERENCE => self.replay(&op.value).is_some(),
-            _ => true,
+            REFERENCE => self.add_instance(&op.value).is_some(),
+            // The post-recovery check restarts nodes too.
+            _ => {
+                self.starts.note_fault();
+                true
+            }
         };
         if !is_read {
             self.unreadable = Some(format!("event {} (`{}`) is damaged", op.index, op.f));
         }
     }
 
-    fn replay(&mut self, replay: &Value) -> Option<()> {
-        let name = replay.get("group")?.as_name()?;
+    fn add_instance(&mut self, replay: &Value) -> Option<()> {
         // The history of a crash state ends before some groups begin.
-        if !self.groups.contains_key(name) {
-            return Some(());
+        if let Some(group) = self.groups.get_mut(replay.get("group")?.as_name()?) {
+            group
+                .instances
+                .push(Instance::of_event(replay, &mut self.responses)?);
         }
-        let number = |it: &Value| usize::try_from(it.as_int()?).ok();
-        let mut dumps = Vec::new();
-        for dump in replay.get("dumps")?.as_items()? {
-            let [operations, clock_steps, reads] = dump.as_items()? else {
-                return None;
-            };
-            let position = Position {
-                operations: number(operations)?,
-                clock_steps: number(clock_steps)?,
-            };
-            dumps.push((position, self.reads(reads)?));
-        }
-        let responses = replay
-            .get("responses")?
-            .as_items()?
-            .iter()
-            .map(|it| self.shared(it))
-            .collect();
-        let unanswered = replay
-            .get("unanswered")
-            .and_then(Value::as_name)
-            .map(str::to_owned);
-        self.groups.get_mut(name)?.instances.push(Instance {
-            responses,
-            dumps,
-            unanswered,
-        });
         Some(())
+    }
+
+    /// The names of the operations and reads that have succeeded on a first reference instance.
+    pub fn served_by_reference(&self) -> BTreeSet<String> {
+        let (mut operations, mut reads) = (BTreeSet::new(), BTreeSet::new());
+        for group in self.groups.values() {
+            let Some(instance) = group.instances.first() else {
+                continue;
+            };
+            let answered = group.operations.iter().zip(&instance.responses);
+            let served = answered.filter(|(_, responses)| !has_refusal(responses));
+            operations.extend(served.map(|(operation, _)| &operation.name));
+            let read = instance.dumps.iter().flat_map(|(_, reads)| reads);
+            reads.extend(
+                read.filter(|(_, response)| !is_refusal(response))
+                    .map(|(read, _)| read),
+            );
+        }
+        let reads = reads.into_iter().map(|read| first_words(read));
+        operations.into_iter().cloned().chain(reads).collect()
+    }
+
+    /// The number of faults that have begun before this moment.
+    pub fn faults_before(&self, moment: Moment) -> usize {
+        self.fault_begins
+            .partition_point(|begin| *begin < moment.index)
+    }
+
+    /// Whether a dump has this read.
+    pub fn is_read(&self, request: &str) -> bool {
+        self.responses.reads.contains_key(request)
     }
 
     /// The names of the operations whose text lacks the name of their group.
@@ -388,7 +378,12 @@ impl Recorded {
     /// The names of the operations and reads that have succeeded at least once, or of the others.
     pub fn requests(&self, has_succeeded: bool) -> Vec<String> {
         let operations = self.successes.iter().map(|(name, has)| (&**name, has));
-        let all = operations.chain(self.reads.iter().map(|(read, has)| (&**read, has)));
+        let all = operations.chain(
+            self.responses
+                .reads
+                .iter()
+                .map(|(read, has)| (&**read, has)),
+        );
         let names = all
             .filter(|(_, has)| **has == has_succeeded)
             .map(|(name, _)| format!("`{name}`"));

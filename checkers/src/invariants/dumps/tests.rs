@@ -1,5 +1,7 @@
 //! Small histories of one group, with and without what varies by itself.
 
+mod doubts;
+
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
@@ -103,7 +105,7 @@ impl History {
                 .map(|it| value(&json!([it])).unwrap())
                 .collect(),
             dumps: dumps.collect(),
-            unanswered: None,
+            ..Replay::default()
         };
         (0..count).fold(self, |it, _| {
             it.event(REFERENCE, replay.clone().into_value())
@@ -427,4 +429,38 @@ fn a_subject_has_only_the_names_that_the_store_has_chosen() {
             .dump(json!({ "readers": { name: [] } }));
         assert_eq!(history.report().findings[0].subject(), Some(subject));
     }
+}
+
+#[test]
+fn after_an_unknown_outcome_the_nodes_must_agree_once_they_were_waited_for() {
+    for (how, other, expected) in [
+        (RETRY, 1, REPLICAS_DIFFER),
+        (RETRY, 2, "valid"),
+        (LOCAL, 1, "valid"),
+    ] {
+        let mut history = History::new(Json::Null, json!([]));
+        history
+            .op(OpType::Ok, json!(0))
+            .dump(json!(1))
+            .op(OpType::Info, Json::Null);
+        history.on("n1", how, json!(2)).on("n2", how, json!(other));
+        history.instances(6, &[json!(0), json!(0)], &[(1, json!(1)), (2, json!(2))]);
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
+fn a_finding_has_a_read_as_it_was_sent() {
+    let mut history = History::new(Json::Null, json!([]));
+    history.op(OpType::Ok, json!(7));
+    for found in [json!(1), Json::Null] {
+        let sent = json!({ COPY: null, SENT: { "GET {id#0}": "GET 7" } });
+        history.call(
+            "n1",
+            DUMP,
+            sent,
+            (OpType::Ok, json!({ "GET {id#0}": found })),
+        );
+    }
+    assert_eq!(history.report().findings[0].details["request"], "GET 7");
 }

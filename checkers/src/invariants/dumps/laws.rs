@@ -1,0 +1,287 @@
+//! Two laws on a model store: harmless variation never gives a violation, and a change to written
+//! data never gives `valid`. The store and its reference instances have the same traits and bugs.
+
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use serde_json::{Value as Json, json};
+
+use super::*;
+use crate::history::json::value;
+use crate::{OpType, Process, Value};
+
+const READ: &str = "GET {group}";
+const GROUPS: usize = 40;
+const INSTANCES: usize = 12;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Trait {
+    Ids,
+    Revisions,
+    Times,
+    Lifetimes,
+    Orders,
+    /// A small number such as the clients write too.
+    Load,
+    ServingNode,
+    BootId,
+    /// Rows are lists, in which ids and values share a path.
+    Columns,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Bug {
+    RestoresOldest,
+    DropsRows,
+    Garbles,
+    LosesDocument,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Data {
+    Words,
+    Numbers,
+    /// The store adds up what it gets, so no client has written the value itself.
+    Sums,
+}
+
+#[derive(Debug, Clone)]
+struct Model {
+    seed: u64,
+    traits: Vec<Trait>,
+    data: Data,
+    bug: Option<Bug>,
+}
+
+/// The run is process 0.
+#[derive(Clone, Copy)]
+struct Place {
+    process: usize,
+    node: usize,
+    group: usize,
+    /// 0 for a group's first dump, and 1 for a later one.
+    time: usize,
+}
+
+impl Model {
+    fn draw(&self, what: impl std::hash::Hash, below: u64) -> u64 {
+        use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+        BuildHasherDefault::<DefaultHasher>::default().hash_one((self.seed, what)) % below
+    }
+
+    fn written(&self, group: usize) -> Vec<Json> {
+        let value = |at: u64| match (self.data, 10 * at + 1 + self.draw((group, at), 9)) {
+            (Data::Words, number) => json!(format!("word{number}")),
+            (_, number) => json!(number),
+        };
+        (0..3).map(value).collect()
+    }
+
+    fn dump(&self, place: Place) -> Json {
+        let Place {
+            process,
+            node,
+            group,
+            time,
+        } = place;
+        let strikes = (process, group) == (0, 1) || self.draw(("bug", process, group), 4) == 0;
+        let bug = self
+            .bug
+            .filter(|_| strikes && time as u64 >= self.draw("when", 2));
+        let mut rows = self.written(group);
+        match bug {
+            Some(Bug::LosesDocument) => return json!({ ERROR: "no such document" }),
+            Some(Bug::RestoresOldest) => rows[2] = rows[0].clone(),
+            Some(Bug::DropsRows) => rows.truncate(1),
+            Some(Bug::Garbles) => rows[2] = if rows[2].is_string() { json!("?") } else { json!(0) },
+            None => {}
+        }
+        let mut document = match self.data {
+            Data::Sums => json!({ "sum": 100 + rows.iter().filter_map(Json::as_u64).sum::<u64>() }),
+            _ => json!({ "rows": rows }),
+        };
+        for own in &self.traits {
+            let id = |at: usize| format!("{:x}", self.draw((process, group, at), u64::MAX));
+            match (own, document.get_mut("rows")) {
+                (Trait::Ids, _) => document["id"] = id(9).into(),
+                (Trait::Revisions, _) => document["revision"] = (7 * process + group).into(),
+                (Trait::Times, _) => document["now"] = (1000 * process + time).into(),
+                (Trait::Lifetimes, _) => document["ttl"] = (3600 - time).into(),
+                (Trait::Load, _) => {
+                    document["load"] = (1 + self.draw((process, group, node, time), 3)).into()
+                }
+                (Trait::BootId, _) => {
+                    document["boot"] =
+                        format!("b{process}-{}", time * usize::from(process == 0)).into()
+                }
+                (Trait::ServingNode, _) => document["node"] = format!("10.0.0.{node}").into(),
+                (Trait::Columns, Some(Json::Array(rows))) if matches!(self.data, Data::Words) => {
+                    *rows = Vec::from_iter(
+                        rows.iter()
+                            .enumerate()
+                            .map(|(at, row)| json!([id(at), row])),
+                    );
+                }
+                (Trait::Orders, Some(Json::Array(rows))) => {
+                    for last in 1..rows.len() {
+                        rows.swap(
+                            last,
+                            self.draw((process, group, node, last), last as u64 + 1) as usize,
+                        );
+                    }
+                }
+                _ => {}
+            }
+        }
+        document
+    }
+
+    fn run(&self, checker: &mut Dumps) {
+        let mut index = 0;
+        let mut call = |group: usize, node: usize, f: &'static str, sent: Json, response: Json| {
+            for (kind, json) in [(OpType::Invoke, sent), (OpType::Ok, response)] {
+                index += 1;
+                let (key, node) = (
+                    Some(Value::str(&format!("g{group}"))),
+                    Some(format!("n{node}").into()),
+                );
+                let op = Op {
+                    index,
+                    kind,
+                    key,
+                    node,
+                    f: f.into(),
+                    value: value(&json).unwrap(),
+                    ..Op::default()
+                };
+                checker
+                    .take(
+                        CallId {
+                            number: 0,
+                            process: 0,
+                        },
+                        &op,
+                    )
+                    .unwrap();
+            }
+        };
+        call(
+            0,
+            0,
+            DUMP,
+            Json::Null,
+            json!({ READ: { ERROR: "no such document" } }),
+        );
+        for group in 1..=GROUPS {
+            for written in self.written(group) {
+                call(
+                    group,
+                    0,
+                    "ADD",
+                    json!(format!("ADD g{group} {written} 3600")),
+                    json!(["OK"]),
+                );
+            }
+            for (node, time, how) in [
+                (0, 0, Json::Null),
+                (0, 1, json!(LOCAL)),
+                (1, 1, json!(LOCAL)),
+            ] {
+                let dump = self.dump(Place {
+                    process: 0,
+                    node,
+                    group,
+                    time,
+                });
+                call(group, node, DUMP, how, json!({ READ: dump }));
+            }
+        }
+    }
+
+    fn report(&self) -> Report {
+        let mut checker = Box::<Dumps>::default();
+        self.run(&mut checker);
+        for (process, group) in
+            (1..=INSTANCES).flat_map(|process| (1..=GROUPS).map(move |group| (process, group)))
+        {
+            let dump = |node, time| {
+                value(&json!({ READ: self.dump(Place { process, node, group, time }) })).unwrap()
+            };
+            let position = Position {
+                operations: 3,
+                clock_steps: 0,
+            };
+            let replay = Replay {
+                group: format!("g{group}"),
+                responses: vec![value(&json!(["OK"])).unwrap(); 3],
+                dumps: vec![(position, dump(0, 0)), (position, dump(0, 1))],
+                of_other_nodes: Vec::from_iter((process == 3).then(|| dump(1, 1))),
+                ..Replay::default()
+            };
+            let process = Process::Named("harness".into());
+            checker.event(&Op {
+                process,
+                f: REFERENCE.into(),
+                value: replay.into_value(),
+                ..Op::default()
+            });
+        }
+        checker.finish(&Budget::unlimited())
+    }
+}
+
+fn model(bugs: &'static [Option<Bug>]) -> impl Strategy<Value = Model> {
+    use Trait::*;
+    let traits = subsequence(
+        &[
+            Ids,
+            Revisions,
+            Times,
+            Lifetimes,
+            Load,
+            ServingNode,
+            BootId,
+            Columns,
+            Orders,
+        ][..],
+        0..=9,
+    );
+    let data = select(&[Data::Words, Data::Numbers, Data::Sums][..]);
+    (any::<u64>(), traits, data, select(bugs)).prop_map(|(seed, traits, data, bug)| Model {
+        seed,
+        traits,
+        data,
+        bug,
+    })
+}
+
+const BUGS: &[Option<Bug>] = &[
+    Some(Bug::RestoresOldest),
+    Some(Bug::DropsRows),
+    Some(Bug::Garbles),
+    Some(Bug::LosesDocument),
+];
+
+fn config() -> ProptestConfig {
+    ProptestConfig {
+        cases: 48,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    }
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    #[test]
+    fn harmless_variation_never_gives_a_violation(model in model(&[None])) {
+        let report = model.report();
+        prop_assert_eq!(report.validity, Validity::Valid, "{:?} {:?}", report.unknown, report.findings.first());
+    }
+
+    #[test]
+    fn a_change_to_written_data_never_gives_valid(model in model(BUGS)) {
+        let report = model.report();
+        prop_assert_ne!(report.validity, Validity::Valid, "{:?}", report.warnings);
+        prop_assert!(report.validity == Validity::Invalid || matches!(model.data, Data::Sums));
+    }
+}

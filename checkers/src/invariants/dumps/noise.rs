@@ -1,0 +1,240 @@
+//! Learns what varies by itself. Data that clients have written is never among it.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+
+use super::difference::{Difference, Found};
+use super::fields::{Field, Fields};
+use super::ignored::{Ignored, Kind, Scope};
+use super::instance::Instance;
+use super::names::GROUP;
+use super::recorded::{Group, Recorded};
+use super::responses::{Reads, is_refusal};
+use super::written::number;
+
+/// One thing can hide another: the order of rows shows only once their ids are ignored.
+const LEARNING_ROUNDS: usize = 3;
+
+pub(super) struct Noise<'a> {
+    recorded: &'a Recorded,
+    pub ignored: Ignored<'a>,
+    /// By the name of a request, once a difference in it was seen.
+    fields: BTreeMap<&'a str, Fields<'a>>,
+    /// Whether each value that changes by itself has only ever grown, as a count of reads does.
+    grows: BTreeMap<(&'a str, String), bool>,
+}
+
+impl<'a> Noise<'a> {
+    pub fn of(recorded: &'a Recorded) -> Noise<'a> {
+        let mut noise = Noise {
+            recorded,
+            ignored: Ignored::of(&recorded.ignore),
+            fields: BTreeMap::new(),
+            grows: BTreeMap::new(),
+        };
+        for group in recorded.groups.values() {
+            for instance in &group.instances {
+                for (one, other) in instance.repeated_dumps() {
+                    noise.learn_from_dumps(group, [one, other], Scope::OneNode, false);
+                }
+            }
+        }
+        for pair in recorded.empty.windows(2) {
+            let dumps = [&pair[0].reads, &pair[1].reads];
+            noise.learn_from_dumps(&recorded.no_group, dumps, Scope::Nodes, false);
+        }
+        for group in recorded.groups.values() {
+            for instance in &group.instances {
+                let last = instance.dumps.last().into_iter().cycle();
+                for ((_, own), other) in last.zip(&instance.of_other_nodes) {
+                    noise.learn_from_dumps(group, [own, other], Scope::Nodes, true);
+                }
+            }
+        }
+        let groups = recorded.groups.values();
+        for name in Vec::from_iter(groups.flat_map(|group| noise.random_choices(group))) {
+            noise.ignored.learn_choice(name);
+        }
+        for group in recorded.groups.values() {
+            for other in group.instances.iter().skip(1) {
+                noise.learn_from_instances(group, &group.instances[0], other);
+            }
+        }
+        noise
+    }
+
+    fn fields(&mut self, name: &'a str) -> &Fields<'a> {
+        let new = || Fields::of(self.recorded, name);
+        self.fields.entry(name).or_insert_with(new)
+    }
+
+    /// Whether the clients can have caused the difference.
+    fn is_in_data(
+        &mut self,
+        group: &Group,
+        name: &'a str,
+        difference: &Difference<'_>,
+        scope: Scope,
+    ) -> bool {
+        if difference.kind == Kind::Order || group.name.is_empty() || self.ignored.is_choice(name) {
+            return false;
+        }
+        if difference.has_word_of(group) {
+            return true;
+        }
+        // A fraction that differs a little between instances is more likely a rounding error.
+        let is_whole = difference
+            .sides
+            .into_iter()
+            .flatten()
+            .all(|side| !side.is_f64());
+        let may_be_time = is_whole
+            || scope == Scope::OneNode
+            || ["ttl", "expir"]
+                .iter()
+                .any(|word| difference.path.contains(word));
+        let path = match (difference.missing, difference.sides) {
+            (Some(field), _) => format!("{}/{field}", difference.path),
+            (_, [Some(one), Some(other)]) if may_be_time && group.counts_down([one, other]) => {
+                return false;
+            }
+            _ => difference.path.clone(),
+        };
+        self.fields(name).has_written_values_in(&path)
+    }
+
+    /// Processes differ in their hash orders anyway. An order that only another node has is more
+    /// likely a replica's bug.
+    fn learn_unless_order(
+        &mut self,
+        group: &Group,
+        found: Found<'a>,
+        scope: Scope,
+        is_other_node: bool,
+    ) {
+        if !is_other_node || found.1.kind != Kind::Order {
+            self.learn(group, found, scope);
+        }
+    }
+
+    fn learn(&mut self, group: &Group, (name, difference): Found<'a>, scope: Scope) {
+        let scope = match difference.kind {
+            // A process may seed its hash tables when it starts.
+            Kind::Order => Scope::OneNode,
+            Kind::Structure | Kind::Names if scope == Scope::OneNode => return,
+            _ => scope,
+        };
+        if (scope, difference.kind) == (Scope::OneNode, Kind::Value) {
+            let [earlier, later] = difference.sides.map(|side| side.and_then(number));
+            *self
+                .grows
+                .entry((name, difference.path.clone()))
+                .or_insert(true) &= later > earlier;
+        }
+        if !self.is_in_data(group, name, &difference, scope) {
+            let is_constant = difference.kind == Kind::Value
+                && self
+                    .fields(name)
+                    .get(&difference.path)
+                    .is_some_and(Field::is_constant);
+            let scope = if is_constant { Scope::OneNode } else { scope };
+            self.ignored
+                .learn(name, difference.path, difference.kind, scope);
+        }
+    }
+
+    /// The names of operations that have returned different things which the group had written.
+    /// Unlike a new id or a time, such a choice may change what follows. A read of the dump has no
+    /// choice.
+    fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
+        let is_choice = |(request, difference): &Found<'_>| {
+            let is_written =
+                |side: &Option<&Json>| side.is_some_and(|side| group.has_written(side));
+            difference.kind == Kind::Value
+                && difference.sides.iter().all(is_written)
+                && !self.recorded.is_read(&request.replace(&group.name, GROUP))
+        };
+        let first_choice = |other: &'a Instance| {
+            let responses = group.instances[0].responses.iter().zip(&other.responses);
+            let mut operations = group.operations.iter().zip(responses);
+            let found = operations.find(|(operation, (one, other))| {
+                let differences = self.ignored.in_responses(group, operation, [one, other]);
+                differences.iter().any(is_choice)
+            });
+            found.map(|(operation, _)| &*operation.name)
+        };
+        group
+            .instances
+            .iter()
+            .skip(1)
+            .filter_map(first_choice)
+            .collect()
+    }
+
+    fn learn_from_dumps(
+        &mut self,
+        group: &'a Group,
+        dumps: [&'a Reads; 2],
+        scope: Scope,
+        is_other_node: bool,
+    ) {
+        for _ in 0..LEARNING_ROUNDS {
+            for found in self.ignored.in_dumps(group, dumps, scope) {
+                // Whether a group's data exists is never a matter of chance.
+                let is_absent = found.1.sides.into_iter().flatten().any(is_refusal);
+                if !is_absent || group.name.is_empty() {
+                    self.learn_unless_order(group, found, scope, is_other_node);
+                }
+            }
+        }
+    }
+
+    fn learn_from_instances(&mut self, group: &'a Group, one: &'a Instance, other: &'a Instance) {
+        let (mut alike, is_other_node) = (0, !other.of_other_nodes.is_empty());
+        let responses = one.responses.iter().zip(&other.responses);
+        for (operation, (a, b)) in group.operations.iter().zip(responses) {
+            for _ in 0..LEARNING_ROUNDS {
+                for (_, difference) in self.ignored.in_responses(group, operation, [a, b]) {
+                    self.learn_unless_order(
+                        group,
+                        (&operation.name, difference),
+                        Scope::Instances,
+                        is_other_node,
+                    );
+                }
+            }
+            // Once the data differs, what follows is no evidence of noise.
+            let has_diverged = !self
+                .ignored
+                .in_responses(group, operation, [a, b])
+                .is_empty();
+            if has_diverged || a != b && self.ignored.is_random(group, operation) {
+                break;
+            }
+            alike += 1;
+        }
+        for (position, reads) in &other.dumps {
+            if let Some(first) = one.dump_at(*position)
+                && position.operations <= alike
+            {
+                self.learn_from_dumps(group, [first, reads], Scope::Instances, is_other_node);
+            }
+        }
+    }
+
+    /// A value or an order that was learned, although the operations mostly decide it.
+    pub fn doubtful(&mut self) -> Option<(&'a str, String, Kind)> {
+        self.ignored
+            .entries()
+            .into_iter()
+            .find(|(name, path, kind)| {
+                let only_grows = self.grows.get(&(*name, path.clone())) == Some(&true);
+                self.fields(name).get(path).is_some_and(|field| match kind {
+                    Kind::Value => !only_grows && field.follows_operations(),
+                    Kind::Order => field.follows_writes(),
+                    Kind::Structure | Kind::Names => false,
+                })
+            })
+    }
+}

@@ -1,0 +1,123 @@
+//! Histories whose differences do not count, or which lack a comparison.
+
+use super::*;
+
+#[test]
+fn a_refusal_that_also_comes_without_faults_must_not_have_met_a_good_operation() {
+    for (error, expected) in [("stale version 7", "unknown"), ("not the leader", "valid")] {
+        let mut history = written(json!(1), 1, json!([]));
+        history.op(OpType::Fail, Json::Null);
+        let index = history.0.len() as u64 - 1;
+        history.0[index as usize].error = value(&json!(["unavailable", error]));
+        history.op(OpType::Ok, json!("OK"));
+        let replay = Replay {
+            group: "g1".to_owned(),
+            refusals: vec![(0, Some("stale version 3".to_owned())), (index, None)],
+            ..Replay::default()
+        };
+        assert_eq!(
+            history.event(REFERENCE, replay.into_value()).verdict(),
+            expected
+        );
+    }
+}
+
+#[test]
+fn no_difference_counts_if_ids_are_shared_or_lifetimes_ignore_the_clock() {
+    let dumps = [json!(1), Json::Null]
+        .map(|dump| (Position::default(), value(&json!({ READ: dump })).unwrap()));
+    let replay = Replay {
+        group: "g1".to_owned(),
+        ..Replay::default()
+    };
+    for (replay, advice) in [
+        (
+            Replay {
+                shared_read: Some("GET 7".to_owned()),
+                ..replay.clone()
+            },
+            "`without`",
+        ),
+        (
+            Replay {
+                has_lifetime: true,
+                dumps: dumps.into(),
+                ..replay
+            },
+            "`clock-steps-ms`",
+        ),
+    ] {
+        let mut history = written(json!(1), 1, json!([]));
+        assert_eq!(history.dump(Json::Null).verdict(), CHANGED);
+        let report = history.event(REFERENCE, replay.into_value()).report();
+        assert!(report.unknown.unwrap().contains(advice));
+    }
+}
+
+#[test]
+fn an_error_that_ends_once_the_store_serves_is_no_response() {
+    let loading = json!({ ERROR: "400 loading" });
+    for (comes_again, expected) in [(false, "unknown"), (true, CHANGED)] {
+        let mut history = History::new(loading.clone(), json!([]));
+        (0..8).fold(&mut history, |history, _| {
+            history.op(OpType::Ok, loading.clone())
+        });
+        history.dump(loading.clone()).dump(json!(1));
+        if comes_again {
+            history.op(OpType::Ok, loading.clone());
+        }
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+/// Each operation writes and returns a state, on which the second instance once disagrees.
+fn verdict_with(
+    request: impl Fn(usize) -> String,
+    state: impl Fn(usize) -> Json,
+    wrong: Json,
+) -> &'static str {
+    let mut history = History::new(Json::Null, json!([]));
+    let mut states = Vec::from_iter((0..24).map(state));
+    for (at, state) in states.iter().enumerate() {
+        history.call(
+            "n1",
+            "PUT",
+            json!(request(at)),
+            (OpType::Ok, json!([state])),
+        );
+    }
+    let own = states.clone();
+    states[23] = wrong;
+    history
+        .dump(json!(1))
+        .instances(1, &states, &[(24, json!(1))])
+        .instances(12, &own, &[(24, json!(1))]);
+    history.verdict()
+}
+
+#[test]
+fn flags_fractions_and_the_order_of_writes_are_no_noise() {
+    let flag = |at| json!({ "flag": at % 2 == 0 });
+    assert_eq!(
+        verdict_with(|at| flag(at).to_string(), flag, flag(0)),
+        DIFFERS
+    );
+    assert_eq!(
+        verdict_with(|_| "PUT".to_owned(), |_| flag(1), flag(0)),
+        "valid"
+    );
+    let price = |_| json!({ "price": 32.5004 });
+    assert_eq!(
+        verdict_with(
+            |_| "price=32.5".to_owned(),
+            price,
+            json!({ "price": 32.4996 })
+        ),
+        DIFFERS
+    );
+    let list = |at| json!([format!("one{at}"), format!("two{at}")]);
+    assert_eq!(
+        verdict_with(|at| list(at).to_string(), list, json!(["two23", "one23"])),
+        "unknown"
+    );
+}

@@ -1,0 +1,128 @@
+//! Tells the data that clients have written from the values that a store makes up.
+
+use serde_json::Value as Json;
+
+use super::recorded::{Group, Operation};
+
+const WORD_BYTES_MIN: usize = 3;
+/// A number within this share of a written one is taken for that.
+const CLOSE: f64 = 0.001;
+/// A smaller number is not taken for a lifetime.
+pub(super) const LIFETIME_MIN: f64 = 10.0;
+
+/// Where a text has a whole word.
+fn positions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
+    text.match_indices(word).map(|(at, _)| at).filter(|at| {
+        !text[..*at].ends_with(char::is_alphanumeric)
+            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+    })
+}
+
+pub(super) fn text_of(value: &Json) -> Option<String> {
+    match value {
+        Json::String(text) if !text.is_empty() => Some(text.clone()),
+        Json::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
+}
+
+fn any_scalar(value: &Json, is_wanted: &impl Fn(&Json) -> bool) -> bool {
+    match value {
+        Json::Array(items) => items.iter().any(|item| any_scalar(item, is_wanted)),
+        Json::Object(fields) => fields.values().any(|field| any_scalar(field, is_wanted)),
+        scalar => is_wanted(scalar),
+    }
+}
+
+/// Whether a store is unlikely to make up this very text.
+pub fn is_word(text: &str) -> bool {
+    text.len() >= WORD_BYTES_MIN && text.contains(char::is_alphabetic)
+}
+
+pub(super) fn number(value: &Json) -> Option<f64> {
+    value.as_f64().or_else(|| value.as_str()?.parse().ok())
+}
+
+impl Group {
+    /// Whether a request has had this text before any response, as an id from the store has not.
+    fn has_sent(&self, text: &str) -> bool {
+        let mut operations = self.operations.iter();
+        let Some(first) =
+            operations.position(|operation| positions(&operation.text, text).next().is_some())
+        else {
+            return false;
+        };
+        let is_same = |value: &Json| text_of(value).is_some_and(|own| own == text);
+        let earlier = self.operations[..first].iter();
+        !earlier
+            .flat_map(|operation| &operation.responses)
+            .any(|responses| any_scalar(responses, &is_same))
+    }
+
+    pub fn has_written(&self, scalar: &Json) -> bool {
+        text_of(scalar).is_some_and(|text| self.has_sent(&text))
+    }
+
+    pub fn has_written_word(&self, text: &str) -> bool {
+        is_word(text) && self.has_sent(text)
+    }
+
+    /// Whether the value is, or contains, a word that the group has written.
+    pub fn has_word_in(&self, value: &Json) -> bool {
+        any_scalar(value, &|scalar| {
+            scalar
+                .as_str()
+                .is_some_and(|text| self.has_written_word(text))
+        })
+    }
+
+    /// Whether one of the values may be what is left of the other, as of a lifetime.
+    pub fn counts_down(&self, values: [&Json; 2]) -> bool {
+        let [Some(one), Some(other)] = values.map(number) else {
+            return false;
+        };
+        let lower = values[usize::from(other < one)];
+        one.max(other) >= LIFETIME_MIN && one.min(other) > 0.0 && !self.has_written(lower)
+    }
+
+    /// Whether a request has given about this value to a field of this name, as `"price": 3.5` does.
+    pub fn has_given(&self, name: &str, value: &Json) -> bool {
+        let is_close = |given: &str| match (value, given.parse::<f64>()) {
+            (Json::Bool(flag), _) => given == flag.to_string(),
+            (_, Ok(given)) => {
+                number(value).is_some_and(|own| (own - given).abs() <= CLOSE * given.abs())
+            }
+            _ => value == given,
+        };
+        let is_in_value = |c: char| c.is_alphanumeric() || "-_.".contains(c);
+        self.operations.iter().any(|Operation { text, .. }| {
+            positions(text, name).any(|at| {
+                let rest = text[at + name.len()..].trim_start_matches(['"', ' ']);
+                let rest = rest
+                    .strip_prefix([':', '='])
+                    .unwrap_or_default()
+                    .trim_start_matches(['"', ' ']);
+                let given = rest.split(|c| !is_in_value(c)).next().unwrap_or_default();
+                !given.is_empty() && is_close(given) && (value.is_boolean() || self.has_sent(given))
+            })
+        })
+    }
+
+    /// Where the group has first written the newest of the words in a value.
+    pub fn written_at(&self, value: &Json) -> Option<(usize, usize)> {
+        match value {
+            Json::Array(items) => items.iter().filter_map(|item| self.written_at(item)).max(),
+            Json::Object(fields) => fields
+                .values()
+                .filter_map(|field| self.written_at(field))
+                .max(),
+            Json::String(word) if self.has_written_word(word) => {
+                let mut operations = self.operations.iter().enumerate();
+                operations.find_map(|(at, operation)| {
+                    Some((at, positions(&operation.text, word).next()?))
+                })
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Decides what each reference instance gets, and how it differs from the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use faultbench_checkers::dumps::{Dumps, INSTANCES_MIN, Position, Suspect};
+use faultbench_workloads::grammar::{Group, Operation};
+
+use crate::plan::Setting;
+use crate::runner::groups::Made;
+use crate::targets;
+
+const INSTANCES_MAX: usize = 22;
+/// A sample of the groups has about this many operations.
+const SAMPLED_OPERATIONS: usize = 1_500;
+const REFUSALS_MAX: usize = 200;
+/// After this time, instances are started only for differences that have had too few. A shrunk
+/// plan, whose difference is already known, gets no others at all.
+const LEARNING_TIME: Duration = Duration::from_secs(3);
+/// A time in whole seconds changes during this pause.
+const TIME_PAUSE: Duration = Duration::from_millis(1100);
+const LIFETIME_PAUSE_MAX: Duration = Duration::from_secs(10);
+const UNRELATED_GROUPS_MAX: usize = 7;
+const PACES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(1), Duration::ZERO];
+
+#[derive(Default)]
+pub(super) struct Task {
+    /// Each with the position at which its replay may end early.
+    pub groups: BTreeMap<Group, Option<Position>>,
+    /// The number of other groups that come first, and use up ids and revisions.
+    pub unrelated_groups: usize,
+    /// The pause before each operation.
+    pub pace: Duration,
+    /// The pause before the last operation of each group that ends early.
+    pub pause_before_last: Duration,
+    pub dumps_after_each: bool,
+    /// If set, each group's last dump is repeated after operations on another group and this pause.
+    pub pause_before_repeat: Option<Duration>,
+    pub has_lifetimes: bool,
+    /// The instance has the run's size. The operations go to its last node, and the others repeat
+    /// each group's last dump.
+    pub uses_all_nodes: bool,
+    pub refused: BTreeMap<Group, Vec<Refused>>,
+}
+
+/// An operation that had no effect in the run, and is sent again.
+pub(super) struct Refused {
+    /// The index of its completion in the history.
+    pub index: u64,
+    pub position: Position,
+    pub operation: Operation,
+}
+
+pub(super) struct Tasks<'a> {
+    /// That of the run.
+    setting: &'a Setting,
+    made: &'a Made,
+    /// A crash state may follow any operation, so each needs a dump.
+    has_crash_states: bool,
+    is_sampled: bool,
+    /// The errors, clocks and nodes of a built-in target are known to behave as its grammar says.
+    is_known: bool,
+    given: usize,
+    has_tried_refusals: bool,
+    has_tried_lifetimes: bool,
+    learning_since: Option<Instant>,
+    tried_on_all_nodes: BTreeSet<(String, Position)>,
+}
+
+fn groups_of(suspects: &[Suspect]) -> BTreeMap<Group, Option<Position>> {
+    let entry = |suspect: &Suspect| Some((Group::from_name(&suspect.group)?, Some(suspect.until)));
+    // A group has one suspect at most.
+    suspects.iter().filter_map(entry).collect()
+}
+
+impl<'a> Tasks<'a> {
+    /// Between bursts, each group is compared with itself across every fault, so a sample is
+    /// enough. That does not hold for another build.
+    pub fn new(
+        setting: &'a Setting,
+        made: &'a Made,
+        has_crash_states: bool,
+        are_faults_between_bursts: bool,
+    ) -> Tasks<'a> {
+        Tasks {
+            setting,
+            made,
+            has_crash_states,
+            is_sampled: are_faults_between_bursts
+                && setting.origin.is_none()
+                && setting.references.is_empty(),
+            is_known: targets::is_built_in(&setting.target),
+            given: 0,
+            has_tried_refusals: false,
+            has_tried_lifetimes: false,
+            learning_since: None,
+            tried_on_all_nodes: BTreeSet::new(),
+        }
+    }
+
+    /// `checker` has seen the run, and the instances so far.
+    pub fn next(&mut self, checker: &Dumps) -> Option<Task> {
+        let number = self.given;
+        let task = if number < if self.has_crash_states { INSTANCES_MIN } else { 1 } {
+            self.of_all_groups()
+        } else {
+            // Noise hides the differences that may come from lifetimes, so those are last.
+            let suspects = checker.suspects();
+            let task = self
+                .of_refusals(checker)
+                .unwrap_or_else(|| self.of_suspects(suspects.clone()));
+            let is_last = task.groups.is_empty() || number + 1 == INSTANCES_MAX;
+            is_last
+                .then(|| self.of_lifetimes(&suspects))
+                .flatten()
+                .unwrap_or(task)
+        };
+        self.given += 1;
+        (number < INSTANCES_MAX && !task.groups.is_empty()).then_some(Task {
+            unrelated_groups: 1 + number % UNRELATED_GROUPS_MAX,
+            dumps_after_each: self.has_crash_states,
+            ..task
+        })
+    }
+
+    fn pause(&self, lets_time_pass: bool) -> Duration {
+        let stands_still = self.is_known && !self.made.held_ns.is_empty();
+        if lets_time_pass && !stands_still { TIME_PAUSE } else { Duration::ZERO }
+    }
+
+    /// A sample always has the groups with an operation of unknown outcome.
+    fn of_all_groups(&self) -> Task {
+        let groups = &self.made.groups;
+        let operations: usize = groups.values().map(|group| group.answered.len()).sum();
+        let step = if self.is_sampled { operations.div_ceil(SAMPLED_OPERATIONS).max(1) } else { 1 };
+        // The kind of a group depends on its number, which an odd step does not follow.
+        let all = groups.iter().enumerate();
+        let sample = all.filter(|(at, (_, made))| at % (step | 1) == 0 || made.unknown.is_some());
+        Task {
+            groups: sample.map(|(_, (group, _))| (*group, None)).collect(),
+            pause_before_repeat: (self.given > 0).then(|| self.pause(self.given == 1)),
+            ..Task::default()
+        }
+    }
+
+    /// Shows whether errors that were taken for temporary ones also come without faults.
+    fn of_refusals(&mut self, checker: &Dumps) -> Option<Task> {
+        if self.is_known || std::mem::replace(&mut self.has_tried_refusals, true) {
+            return None;
+        }
+        let (mut task, all) = (Task::default(), checker.refusals());
+        for (index, refusal) in all.iter().step_by(all.len() / REFUSALS_MAX + 1) {
+            let group = Group::from_name(&refusal.group)?;
+            let mut refused = self
+                .made
+                .groups
+                .get(&group)
+                .into_iter()
+                .flat_map(|made| &made.refused);
+            let found = refused.find(|(position, operation)| {
+                position.operations == refusal.operations && operation.sent == refusal.text
+            });
+            if let Some((position, operation)) = found.cloned() {
+                task.groups.insert(group, Some(position));
+                let index = *index;
+                task.refused.entry(group).or_default().push(Refused {
+                    index,
+                    position,
+                    operation,
+                });
+            }
+        }
+        Some(task).filter(|task| !task.groups.is_empty())
+    }
+
+    /// Shows whether data expires although the wall clock stands still.
+    fn of_lifetimes(&mut self, suspects: &[Suspect]) -> Option<Task> {
+        let is_settled = self.is_known || self.setting.origin.is_some();
+        if is_settled || std::mem::replace(&mut self.has_tried_lifetimes, true) {
+            return None;
+        }
+        let mut groups = groups_of(suspects);
+        groups.retain(|group, _| {
+            let mut answered = self
+                .made
+                .groups
+                .get(group)
+                .into_iter()
+                .flat_map(|made| &made.answered);
+            answered.any(|(_, operation)| operation.needs_clock)
+        });
+        let held_ns = &self.made.held_ns;
+        let stepped = Duration::from_nanos(held_ns.last()?.abs_diff(held_ns[0]));
+        let load = Duration::from_millis(self.setting.time_limit_ms);
+        (!groups.is_empty()).then(|| Task {
+            groups,
+            pause_before_repeat: Some(stepped.max(load).clamp(TIME_PAUSE, LIFETIME_PAUSE_MAX)),
+            has_lifetimes: true,
+            ..Task::default()
+        })
+    }
+
+    fn of_suspects(&mut self, mut suspects: Vec<Suspect>) -> Task {
+        let since = *self.learning_since.get_or_insert_with(Instant::now);
+        let has_time = since.elapsed() < LEARNING_TIME && self.setting.origin.is_none();
+        let may_depend_on_node = !self.is_known && self.setting.topology().servers().count() > 1;
+        let place = |suspect: &Suspect| (suspect.group.clone(), suspect.until);
+        let lacks_nodes = |suspect: &Suspect| {
+            may_depend_on_node && !self.tried_on_all_nodes.contains(&place(suspect))
+        };
+        suspects.retain(|suspect| {
+            suspect.may_be_chance && (has_time || !suspect.is_certain || lacks_nodes(suspect))
+        });
+        // A small instance costs less, and explains most differences.
+        let uses_all_nodes = suspects
+            .iter()
+            .any(|suspect| suspect.instances > 1 && lacks_nodes(suspect));
+        if uses_all_nodes {
+            self.tried_on_all_nodes.extend(suspects.iter().map(place));
+        }
+        let lets_time_pass = suspects
+            .iter()
+            .any(|suspect| suspect.may_be_time && suspect.instances == 1);
+        Task {
+            groups: groups_of(&suspects),
+            pace: PACES[self.given % PACES.len()],
+            pause_before_repeat: Some(self.pause(lets_time_pass)),
+            pause_before_last: self.pause(suspects.iter().any(|suspect| {
+                suspect.may_be_time && suspect.is_in_response && suspect.instances == 2
+            })),
+            uses_all_nodes,
+            ..Task::default()
+        }
+    }
+}
