@@ -1,8 +1,10 @@
 //! `faultbench probe`: a smoke test for a target.
 
+mod draft;
 mod survey;
 mod update;
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use clap::Args;
@@ -46,7 +48,7 @@ pub struct ProbeArgs {
     #[command(flatten)]
     run: RunOptions<ProbeArgs>,
 
-    /// Add the lines that the target file lacks, keeping its comments
+    /// Add the lines that the target file lacks, and correct a draft of a grammar. Comments stay
     #[arg(long)]
     update: bool,
 
@@ -94,6 +96,13 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         ControlFlow::Continue(learned) => learned,
         ControlFlow::Break(exit) => return Ok(exit),
     };
+    let mut corrections = BTreeMap::new();
+    if args.update {
+        corrections = match draft::correct(args, &plans(&args.run)?, &series)? {
+            ControlFlow::Continue(corrections) => corrections,
+            ControlFlow::Break(exit) => return Ok(exit),
+        };
+    }
     // The file may have changed.
     let plans = plans(&args.run)?;
     if let Some(plan) = plans
@@ -112,6 +121,7 @@ pub fn main(args: &ProbeArgs) -> CommandResult {
         let results = &judged.results;
         let mut probed = probe::read(results).map_err(RunError::Harness)?;
         probed.target_file = learned.remove(&probed.workload);
+        probed.draft = corrections.remove(&probed.workload);
         // A misread response explains a contradiction better than a lagging replica does.
         if probed
             .target_file

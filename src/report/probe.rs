@@ -11,6 +11,7 @@ use super::layout::{Text, field, fields, fitted};
 use super::style::{DIM, DOUBT};
 use super::text::{problems, word};
 use crate::series::probe::Probed;
+use crate::series::probe::correction::Correction;
 use crate::series::probe::learning::{Learned, Line};
 use crate::targets::description::Description;
 use crate::targets::description::layout::NodeKind;
@@ -84,6 +85,40 @@ pub(crate) fn learned(learned: &Learned, file: &str) -> String {
     let advice = format!("Put these lines at the top of {file}, or use --update:");
     out += &lines(&advice, &learned.lines);
     if out.is_empty() { out } else { format!("target file\n{out}") }
+}
+
+/// What `--update` has changed in a draft.
+pub(crate) fn correction(correction: &Correction, workload: &str, file: &str) -> String {
+    let mut out = format!("draft {workload} in {}\n", typed_path(file));
+    let all = &correction.decisions;
+    for decision in all.iter().filter(|decision| decision.was_on) {
+        if let Some(problem) = &decision.problem {
+            let [text, problem] =
+                [&decision.text, problem].map(|text| clipped(text, ANSWER_CHARS_MAX));
+            let _ = writeln!(
+                out,
+                "  {DOUBT}switched off{DOUBT:#} in {}: {text}\n    {DIM}{problem}{DIM:#}",
+                decision.list
+            );
+        }
+    }
+    let were_off = Vec::from_iter(all.iter().filter(|decision| !decision.was_on));
+    let on = were_off
+        .iter()
+        .filter(|decision| decision.problem.is_none())
+        .count();
+    let _ = writeln!(
+        out,
+        "  Switched on {on} of the {} alternatives under `off`. The file says why the others stay there.",
+        were_off.len()
+    );
+    if let Some(ms) = correction.settle_ms {
+        let _ = writeln!(
+            out,
+            "  Writes take a while to show, so `settle-ms` is now {ms}."
+        );
+    }
+    out
 }
 
 fn lines(heading: &str, lines: &[Line]) -> String {

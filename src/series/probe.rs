@@ -1,5 +1,6 @@
 //! Probes a target: runs a workload's example calls and reads the responses from the history.
 
+pub(crate) mod correction;
 pub(crate) mod learning;
 mod missing;
 
@@ -37,6 +38,9 @@ pub struct Probed {
     /// What the responses of all nodes have shown about the target file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) target_file: Option<Learned>,
+    /// What `--update` has made of a draft.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) draft: Option<correction::Correction>,
     /// The line that would accept the probe's violation, with its condition.
     #[serde(skip)]
     pub(crate) weaker_promise: Option<String>,
@@ -59,6 +63,7 @@ impl Probed {
             failed_rules: None,
             warning: None,
             target_file: Some(learned),
+            draft: None,
             weaker_promise: None,
             is_explained: false,
         }
@@ -141,6 +146,7 @@ pub fn read(results: &Results) -> Result<Probed, String> {
         failed_rules,
         is_explained,
         target_file: None,
+        draft: None,
         weaker_promise: weaker::advice(results),
         warning: results.steps.as_ref().and_then(|it| it.stop_warning()),
     })

@@ -1,26 +1,25 @@
 //! Drafts a grammar from the description of an API. See `docs/reference/drafts.md`.
 //!
-//! Each source fills in a [`Draft`]. OpenAPI and Protobuf share `bodies`, and the `guesses` that
-//! come from names: keys, reads for the dump, what creates a container, and fields to ignore. A
-//! Redis-compatible server says itself which arguments are keys and which commands only read.
-//!
-//! A request has its required fields, its keys and values, and sometimes one other field. Optional
-//! fields for lifetimes, revisions, sessions, hosts and files are left out. An operation starts
-//! commented out if it may stop the server, change more than its keys or wait for another client.
-//! So does one that names no key or an endless range, needs a host, a file, a form or a header, or
-//! has a result that is random or depends on the clock.
+//! Each source fills in a [`Draft`]. OpenAPI and Protobuf are read into `shapes`, from which
+//! `bodies` writes requests with only their required fields, their keys and their values. An
+//! operation is switched on only if it takes a key that a read takes too. `probe --update` then
+//! asks the server about the rest. A Redis-compatible server says itself which arguments are keys
+//! and which commands only read.
 
 mod bodies;
 mod commands;
 mod guesses;
 mod openapi;
 mod proto;
+mod shapes;
 mod text;
 
 pub use commands::of_redis;
 pub use openapi::of_openapi;
 pub use proto::of_proto;
 pub use text::Draft;
+#[cfg(can_run)]
+pub(crate) use text::{MAIN_KEY, OTHER_KEY};
 
 #[cfg(test)]
 mod tests;

@@ -23,6 +23,8 @@ use super::template::Template;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
 
+/// The field of a grammar's response that has the last segment of this header.
+pub(super) const LOCATION: &str = "location";
 const FORM: &str = "application/x-www-form-urlencoded";
 
 pub(super) struct HttpClient {

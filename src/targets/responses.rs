@@ -35,6 +35,19 @@ impl NoResponse {
         }
     }
 
+    /// Says which of several requests has failed.
+    pub fn of_one_among(self, requests: &[&str], at: usize) -> NoResponse {
+        match self {
+            NoResponse::NoEffect(why) if requests.len() > 1 => {
+                NoResponse::NoEffect(format!("{why}, for {}", excerpt(requests[at])))
+            }
+            NoResponse::InDoubt(why) if requests.len() > 1 => {
+                NoResponse::InDoubt(format!("{why}, for {}", excerpt(requests[at])))
+            }
+            other => other,
+        }
+    }
+
     pub fn outcome(self, call: &Call) -> Outcome {
         match self {
             NoResponse::NoEffect(why) => unavailable(why),

@@ -96,6 +96,14 @@ fn of_a_proto_file() -> Outcome {
     let lab = grpc_client::store()?;
     expect(&draft(&lab, "store.proto"), 0, "added the workload api");
     expect(&draft(&lab, "store.proto"), 254, "--name");
+    let probe = [
+        "probe",
+        "store.toml",
+        "--workload=api",
+        "--update",
+        "--op-timeout=30s",
+    ];
+    expect(&lab.faultbench(&probe), 0, "alternatives under `off`");
     is_valid(&lab)
 }
 

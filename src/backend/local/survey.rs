@@ -35,6 +35,23 @@ pub(crate) fn take(
     options: &Options,
     stop: &Stop,
 ) -> Result<Surveyed, String> {
+    let op_timeout = plan.setting.op_timeout();
+    let survey =
+        move |nodes: Arc<Cluster>| async move { nodes.survey(keys, op_timeout).take().await };
+    let (samples, advice) = with_cluster(plan, options, stop, survey)?;
+    Ok(Surveyed {
+        samples: samples.unwrap_or_default(),
+        advice,
+    })
+}
+
+/// The result is `None` if the cluster has not started, or if the user has interrupted it.
+pub(crate) fn with_cluster<T: Send + 'static, F: Future<Output = T> + Send>(
+    plan: &Plan,
+    options: &Options,
+    stop: &Stop,
+    ask: impl FnOnce(Arc<Cluster>) -> F + Send + 'static,
+) -> Result<(Option<T>, Vec<Advice>), String> {
     let (store, mut setting) = (&options.store, plan.setting.clone());
     images::pin(&mut setting)?;
     build::learn_secrets(&setting);
@@ -43,19 +60,19 @@ pub(crate) fn take(
     }
     let dir = RunDir::create(store, &setting, SystemTime::now());
     let dir = dir.map_err(|error| cannot_write(store, &error))?;
-    let surveyed = take_in(&dir, &setting, keys, options, stop);
+    let surveyed = take_in(&dir, &setting, options, stop, ask);
     let removed = dir.remove(store);
     removed.map_err(|error| cannot_write(dir.path(), &error))?;
     surveyed
 }
 
-fn take_in(
+fn take_in<T: Send + 'static, F: Future<Output = T> + Send>(
     dir: &RunDir,
     setting: &Setting,
-    keys: SpareKeys,
     options: &Options,
     stop: &Stop,
-) -> Result<Surveyed, String> {
+    ask: impl FnOnce(Arc<Cluster>) -> F + Send + 'static,
+) -> Result<(Option<T>, Vec<Advice>), String> {
     let target = targets::build(setting)?;
     let images = Images::in_store(images::store, &target, setting)?;
     let fabric = network(&target, setting, dir, options)?;
@@ -64,12 +81,12 @@ fn take_in(
     let cluster = Cluster::with_images(fabric, target, &images, &dir.nodes(), Default::default())?;
     let cluster = Arc::new(cluster);
     let (nodes, stop) = (Arc::clone(&cluster), stop.clone());
-    let (within, op_timeout) = (setting.recovery_deadline(), setting.op_timeout());
+    let within = setting.recovery_deadline();
     // Only the runtime's own threads are in the clients' network namespace.
     let samples = runtime.block_on(runtime.spawn(async move {
         let samples = async {
             nodes.bring_up(within).await.ok()?;
-            Some(nodes.survey(keys, op_timeout).take().await)
+            Some(ask(nodes).await)
         };
         tokio::select! {
             biased;
@@ -83,8 +100,5 @@ fn take_in(
     drop(cluster);
     runtime.shutdown_background();
     let samples = samples.map_err(|error| format!("the probe ended abnormally: {error}"))?;
-    Ok(Surveyed {
-        samples: samples.unwrap_or_default(),
-        advice: advice::read(dir.path()),
-    })
+    Ok((samples, advice::read(dir.path())))
 }

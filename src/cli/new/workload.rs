@@ -45,7 +45,7 @@ pub fn main(args: &WorkloadArgs) -> CommandResult {
             outln!(
                 "added the workload {name} to {file}\n\
                  It needs a client such as this: {}\n\
-                 Review each guess, and then run `faultbench probe {file} --workload {name}`.",
+                 Review each guess, and then run `faultbench probe {file} --workload {name} --update`.",
                 draft.client
             );
             problem = problem.or_else(|| crate::targets::describe(&target.to_string_lossy()).err());

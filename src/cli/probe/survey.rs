@@ -29,7 +29,7 @@ pub(super) fn start_series(
     plans: &[Plan],
     options: Options,
 ) -> Result<Series, Failure> {
-    if surveyed(plans)?.is_empty() {
+    if surveyed(plans)?.is_empty() && super::draft::drafts(plans).next().is_none() {
         return output.start(plans, options);
     }
     SeriesOptions::start_here(plans, options)

@@ -22,18 +22,24 @@ pub(super) fn check_editable(target: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Leaves the file as it is unless the result is a valid target file.
 pub(super) fn add(file: &Path, lines: &[Line]) -> Result<(), String> {
+    edit(file, |document| add_lines(document, lines))
+}
+
+/// Leaves the file as it is unless the result is a valid target file.
+pub(super) fn edit(
+    file: &Path,
+    change: impl FnOnce(&mut DocumentMut) -> Result<(), String>,
+) -> Result<(), String> {
     let failed = |problem: String| format!("cannot update {}: {problem}", file.display());
     let before = fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
-    let after = with_lines(&before, lines).map_err(failed)?;
+    let after = edited(&before, change).map_err(failed)?;
     let target = Description::from_file(file)?;
     Description::parse(&after, &target.name, target.dir).map_err(failed)?;
     replace(file, after).map_err(|error| failed(error.to_string()))
 }
 
-fn with_lines(text: &str, lines: &[Line]) -> Result<String, String> {
-    let mut document: DocumentMut = text.parse().map_err(|error| format!("{error}"))?;
+fn add_lines(document: &mut DocumentMut, lines: &[Line]) -> Result<(), String> {
     for line in lines {
         let value: Value = line.value.parse().map_err(|error| format!("{error}"))?;
         let path = Vec::from_iter(line.key.split('.'));
@@ -56,6 +62,15 @@ fn with_lines(text: &str, lines: &[Line]) -> Result<String, String> {
             key.leaf_decor_mut().set_prefix(above);
         }
     }
+    Ok(())
+}
+
+fn edited(
+    text: &str,
+    change: impl FnOnce(&mut DocumentMut) -> Result<(), String>,
+) -> Result<String, String> {
+    let mut document: DocumentMut = text.parse().map_err(|error| format!("{error}"))?;
+    change(&mut document)?;
     let mut edited = document.to_string();
     if text.contains("\r\n") {
         edited = edited.replace("\r\n", "\n").replace('\n', "\r\n");
@@ -99,7 +114,7 @@ mod tests {
 
     fn updated(text: &str) -> String {
         let line = Line::new("responses.value", &"/v", String::new());
-        with_lines(text, &[line]).unwrap()
+        edited(text, |document| add_lines(document, &[line])).unwrap()
     }
 
     #[test]

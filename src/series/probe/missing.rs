@@ -138,6 +138,12 @@ impl Subject<'_> {
     /// `unsupported` is the list that the target file should have.
     fn advice(&self, f: &str, unsupported: &[&str]) -> String {
         let workload = self.workload;
+        if self.target.has_grammar(self.workload) {
+            return format!(
+                "Correct `{f}` in [workload.{}.grammar], or remove it there.",
+                self.workload
+            );
+        }
         let without_it = if self.is_optional(f) {
             let list = toml::Value::from(unsupported.to_vec());
             format!("write `unsupported = {list}` at the top of the target file")

@@ -5,40 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::guesses::{self, Purpose, purpose};
+use super::shapes::{Field, Keys, Shape};
 use super::text::{Draft, Entry, MAIN_KEY};
-
-/// A source leaves out what is nested more deeply, or comes after so many values of one request.
-pub const LEVELS_MAX: usize = 8;
-pub const VALUES_MAX: usize = 2000;
-pub const TEXT_CHARS_MAX: i64 = 2000;
-
-/// The type of a JSON value.
-#[derive(Debug, Clone)]
-pub enum Shape {
-    Text {
-        length_min: i64,
-        length_max: i64,
-    },
-    Base64,
-    Integer {
-        least: i64,
-        most: i64,
-    },
-    Boolean,
-    Constants(Vec<Json>),
-    List(Box<Shape>),
-    /// Each group of fields gives at most one of them.
-    Object(Vec<Vec<Field>>),
-    Either(Vec<Shape>),
-}
-
-#[derive(Debug, Clone)]
-pub struct Field {
-    pub name: String,
-    pub shape: Shape,
-    /// `None` if the description does not say.
-    pub is_required: Option<bool>,
-}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {
@@ -54,67 +22,15 @@ pub enum Form {
 pub struct Writer<'a> {
     pub draft: &'a mut Draft,
     form: Form,
+    known: &'a Keys,
+    /// The request would store nothing unless the next object has a field with a value.
+    needs_value: bool,
+    /// An optional field has only its own usual fields.
+    is_in_option: bool,
     /// The fields that name the group in every form of the request.
     pub keys: BTreeSet<String>,
-    left_out: BTreeSet<String>,
-    /// Of the texts that it has written.
+    /// Of the texts that every form has.
     purposes: Vec<Purpose>,
-}
-
-impl Shape {
-    pub const TEXT: Shape = Shape::Text {
-        length_min: 0,
-        length_max: TEXT_CHARS_MAX,
-    };
-
-    /// A map with one of two keys, which fit both strings and numbers.
-    pub fn map(value: Shape) -> Shape {
-        let entry = |name: &str| Field {
-            name: name.to_owned(),
-            shape: value.clone(),
-            is_required: Some(true),
-        };
-        Shape::Object(vec![vec![entry("1"), entry("2")]])
-    }
-
-    pub fn fields(&self) -> impl Iterator<Item = &Field> {
-        let groups = if let Shape::Object(groups) = self { &groups[..] } else { &[] };
-        groups.iter().flatten()
-    }
-
-    fn is_text(&self) -> bool {
-        matches!(self, Shape::Text { .. } | Shape::Base64)
-            || matches!(self, Shape::List(it) if it.is_text())
-    }
-}
-
-impl Field {
-    /// Whether every request has it. `has_keys` says that an earlier part names the group.
-    fn is_usual(&self, form: Form, has_keys: bool) -> bool {
-        let is_flag = matches!(self.shape, Shape::Boolean | Shape::Constants(_));
-        let is_number = matches!(self.shape, Shape::Integer { .. });
-        match purpose(&self.name) {
-            _ if self.is_required == Some(true) => true,
-            Purpose::Limit | Purpose::Wait => true,
-            _ if is_flag => false,
-            Purpose::Key if self.is_required == Some(false) && has_keys => false,
-            Purpose::Value => form != Form::Read,
-            Purpose::Other => self.is_required.is_none() && !is_number && form == Form::Varied,
-            _ => self.shape.is_text() || self.is_required.is_none(),
-        }
-    }
-
-    fn is_left_out(&self) -> bool {
-        let is_nested =
-            matches!(self.shape, Shape::Object(_) | Shape::List(_)) && !self.shape.is_text();
-        self.is_required != Some(true)
-            && match purpose(&self.name) {
-                Purpose::Address | Purpose::Lifetime => true,
-                Purpose::Unrepeatable => !is_nested,
-                Purpose::Wait => !matches!(self.shape, Shape::Boolean),
-                _ => guesses::danger(&self.name).is_some(),
-            }
-    }
 }
 
 /// JSON in which no brace begins a placeholder. The value must not be an object.
@@ -122,17 +38,7 @@ fn literal(json: &Json) -> String {
     json.to_string().replace('{', "\\u007b")
 }
 
-impl<'a> Writer<'a> {
-    pub fn new(draft: &'a mut Draft, form: Form) -> Writer<'a> {
-        Writer {
-            draft,
-            form,
-            keys: BTreeSet::new(),
-            left_out: BTreeSet::new(),
-            purposes: Vec::new(),
-        }
-    }
-
+impl Writer<'_> {
     /// Why the request cannot be sent as it is.
     pub fn obstacle(&self) -> Option<&'static str> {
         let has = |purpose| self.purposes.contains(purpose);
@@ -149,19 +55,44 @@ impl<'a> Writer<'a> {
     }
 
     pub fn entry(&self, text: String) -> Entry {
-        let listed = |all: &BTreeSet<String>| {
-            Vec::from_iter(all.iter().map(|it| format!("`{it}`"))).join(", ")
+        let lead = match self.form {
+            Form::Varied => "",
+            Form::Read => "this only reads; ",
+            Form::First => "other operations need this; ",
         };
-        let mut guess = match self.form {
-            Form::Varied => String::new(),
-            Form::Read => "this only reads; ".to_owned(),
-            Form::First => "other operations need this; ".to_owned(),
-        };
-        guess += &format!("the keys are in {}", listed(&self.keys));
-        if !self.left_out.is_empty() && self.form == Form::Varied {
-            guess += &format!("; it works without {}", listed(&self.left_out));
+        let keys = Vec::from_iter(self.keys.iter().map(|key| format!("`{key}`"))).join(", ");
+        Entry::new(text).guessing(&format!("{lead}the keys are in {keys}"))
+    }
+
+    pub fn purpose(&self, field: &str) -> Purpose {
+        match purpose(field) {
+            Purpose::Other if self.known.has(field) => Purpose::Key,
+            purpose => purpose,
         }
-        Entry::new(text).guessing(&guess)
+    }
+
+    fn addresses_group(&self, field: &str) -> bool {
+        match self.purpose(field) {
+            Purpose::Key | Purpose::Container => self.known.has(field),
+            Purpose::Prefix | Purpose::RangeStart | Purpose::RangeEnd => self.known.has("key"),
+            _ => false,
+        }
+    }
+
+    /// Whether every request has it. `has_keys` says that an earlier part names the group.
+    fn is_usual(&self, field: &Field, has_keys: bool) -> bool {
+        let is_address = |text: &&Field| self.addresses_group(&text.name);
+        let has_key = field.shape.is_text() && is_address(&field)
+            || field.shape.texts(true).iter().any(is_address);
+        match (field.is_required, self.purpose(&field.name)) {
+            (Some(true), _) => true,
+            (_, Purpose::Limit) => self.form == Form::Read,
+            (Some(false), purpose) => has_key && (!has_keys || purpose == Purpose::RangeEnd),
+            (None, purpose) => {
+                let is_flag = matches!(field.shape, Shape::Boolean);
+                has_key || purpose == Purpose::Value && self.form != Form::Read && !is_flag
+            }
+        }
     }
 
     fn one_of(&mut self, name: &str, texts: &[impl AsRef<str>]) -> String {
@@ -193,13 +124,10 @@ impl<'a> Writer<'a> {
         constant: fn(&Json) -> String,
     ) -> String {
         let is_varied = self.form == Form::Varied;
-        match (shape, purpose) {
-            (Shape::Boolean, Purpose::Wait) => "true".to_owned(),
-            (Shape::Boolean, _) => self.one_of("boolean", &["false", "true"]),
-            (Shape::Constants(all), _) => {
-                self.one_of(name, &Vec::from_iter(all.iter().map(constant)))
-            }
-            (&Shape::Integer { least, most }, _) => {
+        match shape {
+            Shape::Boolean => self.one_of("boolean", &["false", "true"]),
+            Shape::Constants(all) => self.one_of(name, &Vec::from_iter(all.iter().map(constant))),
+            &Shape::Integer { least, most } => {
                 let near = |wish: i64| wish.min(most).max(least);
                 match purpose {
                     Purpose::Lifetime => near(2_000_000_000).to_string(),
@@ -213,9 +141,27 @@ impl<'a> Writer<'a> {
                     _ => near(i64::from(purpose != Purpose::RangeStart)).to_string(),
                 }
             }
-            (Shape::List(item), _) => self.scalar(name, purpose, item, constant),
-            (Shape::Either(all), _) => self.scalar(name, purpose, &all[0], constant),
+            Shape::Example(example, inner) => {
+                let own = self.scalar(name, purpose, inner, constant);
+                self.with_example(name, purpose, constant(example), own)
+            }
+            Shape::List { item, .. } => self.scalar(name, purpose, item, constant),
+            Shape::Either(all) => self.scalar(name, purpose, &all[0], constant),
             _ => self.text(name, purpose, shape),
+        }
+    }
+
+    /// An example works more often, but only other values show which write a read has seen.
+    fn with_example(
+        &mut self,
+        name: &str,
+        purpose: Purpose,
+        example: String,
+        own: String,
+    ) -> String {
+        match purpose {
+            Purpose::Value | Purpose::Other => self.one_of(name, &[example, own]),
+            _ => own,
         }
     }
 
@@ -229,7 +175,6 @@ impl<'a> Writer<'a> {
                 MAIN_KEY.to_owned()
             }
             (Purpose::RangeEnd, ..) => return self.one_of("range-end", &["{group}z", "{group}b"]),
-            (Purpose::Unrepeatable, Form::Varied, _) => return "{group}-{unique}".to_owned(),
             (
                 ..,
                 &Shape::Text {
@@ -237,29 +182,46 @@ impl<'a> Writer<'a> {
                     length_max,
                 },
             ) => {
-                let digits = "1".repeat(length_min.max(1) as usize - 1);
-                let letters = format!("{{letters:{length_min}..{length_max}}}");
-                return self.one_of("text", &[format!("{digits}1"), digits + "{0..3}", letters]);
+                let [short, long] = [4, 8].map(|wish| wish.clamp(length_min, length_max));
+                let lengths = [(short, long), (length_min, length_max)];
+                let texts = lengths.map(|(least, most)| format!("{{letters:{least}..{most}}}"));
+                let digits = "1".repeat(length_min.max(1) as usize - 1) + "{0..3}";
+                return match self.form {
+                    Form::Varied => self.one_of("text", &[&texts[0], &digits, &texts[1]]),
+                    _ => "v".repeat(short as usize),
+                };
             }
-            _ => return self.one_of("base64", &["MQ==", "Mg==", "{letters:2000}"]),
+            _ => return self.one_of("base64", &["MQ==", "{letters:8}", "{letters:2000}"]),
         };
-        self.keys.insert(name.to_owned());
+        if self.addresses_group(name) {
+            self.keys.insert(name.to_owned());
+        }
         key
     }
 
     pub fn json(&mut self, name: &str, shape: &Shape) -> String {
+        let purpose = self.purpose(name);
         match shape {
             Shape::Text { .. } | Shape::Base64 => {
-                format!("\"{}\"", self.text(name, purpose(name), shape))
+                format!("\"{}\"", self.text(name, purpose, shape))
             }
-            Shape::List(item) if self.form == Form::Varied => {
+            Shape::Example(example, inner) => {
+                let own = self.json(name, inner);
+                self.with_example(name, purpose, literal(example), own)
+            }
+            Shape::List {
+                item,
+                length_min: 1,
+            } if self.form == Form::Varied => {
                 let item = [self.json(name, item)];
                 format!(
                     "[{}]",
                     self.draft.one_of(&format!("{name}-item"), &item, "*1..2,")
                 )
             }
-            Shape::List(item) => format!("[{}]", self.json(name, item)),
+            Shape::List { item, length_min } => {
+                format!("[{}]", vec![self.json(name, item); *length_min].join(", "))
+            }
             Shape::Either(all) => {
                 let all = self.each(all, |writer, it| writer.json(name, it));
                 self.one_of(name, &all)
@@ -274,11 +236,17 @@ impl<'a> Writer<'a> {
                 });
                 format!("{{{fields}}}")
             }
-            _ => self.scalar(name, purpose(name), shape, literal),
+            _ => self.scalar(name, purpose, shape, literal),
         }
     }
 
-    /// Writes the usual fields, and sometimes one of the others.
+    /// The body of a request that is meant to store something.
+    pub fn json_with_value(&mut self, name: &str, shape: &Shape) -> String {
+        self.needs_value = true;
+        self.json(name, shape)
+    }
+
+    /// Writes the usual fields. The others become a rule whose alternatives are switched off.
     pub fn fields(
         &mut self,
         name: &str,
@@ -286,33 +254,61 @@ impl<'a> Writer<'a> {
         separator: &str,
         write: fn(&mut Writer<'_>, &Field) -> String,
     ) -> String {
-        let (mut usual, mut others) = (Vec::new(), Vec::new());
         let has_keys = !self.keys.is_empty();
-        for group in groups {
-            let (left_out, kept): (Vec<_>, Vec<_>) = group.iter().partition(|it| it.is_left_out());
-            self.left_out
-                .extend(left_out.iter().map(|it| it.name.clone()));
-            if kept.iter().any(|it| it.is_usual(self.form, has_keys)) {
-                let all = self.each(&kept, |writer, it| write(writer, it));
-                usual.push(self.one_of(&format!("{name}-field"), &all));
-            } else if self.form == Form::Varied {
-                others.extend(kept);
-            }
-        }
-        let (lead, keys) = (
-            if usual.is_empty() { "" } else { separator },
-            self.keys.clone(),
+        let is_usable = |field: &&Field| {
+            field.is_required == Some(true) || purpose(&field.name) != Purpose::Revision
+        };
+        let groups = Vec::from_iter(
+            groups
+                .iter()
+                .map(|group| Vec::from_iter(group.iter().filter(is_usable).cloned())),
         );
-        let others = Vec::from_iter(others.iter().map(|it| format!("{lead}{}", write(self, it))));
-        self.keys = keys;
-        usual.join(separator) + &self.draft.one_of(&format!("{name}-option"), &others, "?")
+        let (mut usual, mut optional): (Vec<&Vec<Field>>, Vec<_>) = groups
+            .iter()
+            .partition(|group| group.iter().any(|field| self.is_usual(field, has_keys)));
+        let is_key = |field: &Field| field.shape.is_text() && self.addresses_group(&field.name);
+        let may_be_value = |field: &Field| {
+            field.shape.is_text()
+                && matches!(self.purpose(&field.name), Purpose::Value | Purpose::Other)
+        };
+        if self.needs_value
+            && usual.iter().copied().flatten().all(is_key)
+            && let Some(at) = optional
+                .iter()
+                .position(|group| group.iter().any(may_be_value))
+        {
+            usual.push(optional.remove(at));
+        }
+        self.needs_value = false;
+        let mut written = Vec::new();
+        for group in usual {
+            let all = self.each(group, |writer, field| write(writer, field));
+            written.push(self.one_of(&format!("{name}-field"), &all));
+        }
+        let lead = if written.is_empty() { "" } else { separator };
+        let (mut options, has_options) =
+            (Vec::new(), self.form == Form::Varied && !self.is_in_option);
+        for field in optional.into_iter().flatten().filter(|_| has_options) {
+            let (keys, purposes) = (self.keys.clone(), std::mem::take(&mut self.purposes));
+            self.is_in_option = true;
+            let option = format!("{lead}{}", write(self, field));
+            self.is_in_option = false;
+            // No text is known to be a long lifetime.
+            let is_harmful =
+                |purpose: &Purpose| matches!(purpose, Purpose::Address | Purpose::Lifetime);
+            options.extend((!self.purposes.iter().any(is_harmful)).then_some(option));
+            (self.keys, self.purposes) = (keys, purposes);
+        }
+        written.join(separator) + &self.draft.options(&format!("{name}-option"), &options)
     }
 }
 
 /// An operation of an API.
 pub struct Operation<'a> {
     pub name: String,
-    pub danger: Option<&'static str>,
+    /// Why it starts commented out, whatever its keys are.
+    pub obstacle: Option<String>,
+    pub keys: Keys,
     pub is_read: bool,
     pub is_first: bool,
     /// It removes what `first` has created.
@@ -326,12 +322,21 @@ impl Operation<'_> {
     /// starts commented out.
     pub fn add_to(&self, draft: &mut Draft) -> Result<Entry, Entry> {
         let written = |draft: &mut Draft, form| {
-            let mut writer = Writer::new(draft, form);
+            let mut writer = Writer {
+                draft,
+                form,
+                known: &self.keys,
+                needs_value: false,
+                is_in_option: false,
+                keys: BTreeSet::new(),
+                purposes: Vec::new(),
+            };
             let text = (self.write)(&mut writer);
             (writer.entry(text), writer.obstacle())
         };
         if let Some(why) = self
-            .danger
+            .obstacle
+            .as_deref()
             .or(written(&mut Draft::default(), Form::Varied).1)
         {
             return Err(written(draft, Form::First).0.off(Some(why)));

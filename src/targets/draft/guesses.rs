@@ -1,4 +1,4 @@
-//! Guesses from their names what methods and fields are for.
+//! The little that a draft takes from the names of methods and fields. The server decides the rest.
 
 /// What a field of a request is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,24 +13,20 @@ pub enum Purpose {
     Lifetime,
     /// It names a host or a file.
     Address,
-    /// Its meaning depends on time or on other groups, or it asks for a stale read.
-    Unrepeatable,
-    /// It asks the store to finish a write before it responds.
-    Wait,
+    /// It is a point in the history of the whole store, which all groups share.
+    Revision,
     Value,
     Other,
 }
 
 const CONTAINERS: &str =
     "bucket table collection namespace keyspace database db topic queue stream";
-const DANGEROUS: &str = "shutdown shut stop kill quit exit halt crash restart reboot reset wipe \
-    flushall admin debug config auth authenticate login password permission role member cluster \
-    peer join leave leader election vote heartbeat replicate replica shard gossip snapshot \
-    restore recover backup import export upgrade downgrade alarm maintenance";
-const WAITING: &str = "watch subscribe observe listen lock unlock wait";
-const READING: &str = "get read range scan list fetch lookup find exist has contain describe count";
-const WRITING: &str =
-    "put set write add create insert update delete remove del append push pop clear";
+/// What such a call does cannot be tried out.
+const DANGEROUS: &str = "shutdown stop kill quit exit halt crash restart reboot \
+    appendentries vote heartbeat replicate gossip installsnapshot";
+const READING: &str = "get read scan list fetch lookup find exist has contain describe count";
+const STORING: &str = "put set write add create insert upsert update append push";
+const REMOVING: &str = "delete remove del drop pop clear";
 
 /// The lowercase words of a name in any style, such as `rangeEnd`, `range_end` or `KVRangeEnd`.
 pub fn words(name: &str) -> Vec<String> {
@@ -56,57 +52,60 @@ pub fn has(name: &str, list: &str) -> bool {
 }
 
 pub fn purpose(field: &str) -> Purpose {
-    let unrepeatable = "revision rev lease token cursor timestamp ts time at deadline timeout session \
-        txn tx transaction request idempotency client term stale serializable consistency local async";
     let purposes = [
         (
             Purpose::Address,
-            "host hostname url uri address addr endpoint location file filename dir",
+            "host hostname url uri address addr endpoint file filename dir",
         ),
         (Purpose::Lifetime, "ttl expire expiry expiration lifetime"),
-        (Purpose::Unrepeatable, unrepeatable),
-        (Purpose::Wait, "wait sync durable"),
+        (Purpose::Revision, "revision rev timestamp ts"),
         (Purpose::Limit, "limit"),
         (Purpose::Prefix, "prefix"),
         (Purpose::RangeEnd, "end until upper"),
         (Purpose::RangeStart, "start begin lower"),
         (Purpose::Container, CONTAINERS),
-        (
-            Purpose::Key,
-            "key id uid name path from to source src destination dst account",
-        ),
-        (
-            Purpose::Value,
-            "value val data amount delta by expected old new",
-        ),
+        (Purpose::Key, "key id uid name path account"),
+        (Purpose::Value, "value val data amount delta"),
     ];
     let found = purposes.into_iter().find(|(_, list)| has(field, list));
     found.map_or(Purpose::Other, |it| it.0)
 }
 
+/// What a field names, so that `table_name` equals `tables`, and `source_key` equals `key`.
+pub fn noun(field: &str) -> String {
+    let mut words = words(field);
+    if words.len() > 1 {
+        words.pop_if(|last| is_among(last, "name id"));
+    }
+    let last = words.pop().unwrap_or_default();
+    last.strip_suffix('s').unwrap_or(&last).to_owned()
+}
+
 pub const IS_DANGEROUS: &str = "these may stop the server, or change more than their keys";
 pub const MAY_WAIT: &str = "these may wait for another client";
-pub const HAS_NO_KEY: &str = "these name no key that could hold {group}. Move a compaction or the \
-    like to a list `admin`";
+pub const HAS_NO_KEY: &str = "these name no key that could hold {group}, or none that a read \
+    takes. Move a compaction or the like to a list `admin`";
 
-/// Why an operation of this name starts commented out.
-pub fn danger(operation: &str) -> Option<&'static str> {
-    if has(operation, DANGEROUS) || has(operation, "append") && has(operation, "entries") {
-        Some(IS_DANGEROUS)
-    } else {
-        has(operation, WAITING).then_some(MAY_WAIT)
-    }
+/// `name` is one word of a method's name, or a whole segment of a path.
+pub fn is_dangerous(name: &str) -> bool {
+    is_among(&words(name).concat(), DANGEROUS)
 }
 
 pub fn is_read(operation: &str) -> bool {
-    has(operation, READING) && !has(operation, WRITING)
+    let is_range = words(operation) == ["range"];
+    is_range || has(operation, READING) && !stores(operation) && !removes(operation)
 }
 
-pub fn creates_container(operation: &str) -> bool {
-    has(operation, "create") && has(operation, CONTAINERS)
+pub fn stores(operation: &str) -> bool {
+    has(operation, STORING)
 }
 
-/// Whether a field of a response describes the server or the request, and not the data.
+pub fn removes(operation: &str) -> bool {
+    has(operation, REMOVING)
+}
+
+/// Whether a field of a response describes the server or the request, and not the data. It may
+/// change in a fault, which no reference instance shows.
 pub fn describes_server(field: &str) -> bool {
-    has(field, "header leader term node server took elapsed")
+    has(field, "header leader term")
 }

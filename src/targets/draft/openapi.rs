@@ -1,18 +1,20 @@
 //! Drafts a grammar from the operations of an OpenAPI file.
 
 mod document;
+mod endpoint;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use serde_json::Value as Json;
 
-use super::bodies::{Field, Operation, Shape, Writer};
-use super::guesses::{self, Purpose, purpose};
+use super::bodies::{Operation, Writer};
+use super::guesses::{self, Purpose};
+use super::shapes::{Keys, Shape};
 use super::text::{Draft, Entry, rule_name};
-use crate::targets::http_kv::in_url;
-use document::{Document, entries, items};
+use crate::targets::http_kv::{LOCATION, in_url};
+use document::{Document, entries};
+use endpoint::{Endpoint, pattern};
 
 const METHODS: [&str; 5] = ["post", "put", "patch", "delete", "get"];
 const NOT_IN_PATHS: &AsciiSet = &CONTROLS
@@ -24,246 +26,313 @@ const NOT_IN_PATHS: &AsciiSet = &CONTROLS
     .add(b'>')
     .add(b'`');
 
-struct Endpoint<'a> {
-    method: &'static str,
-    path: &'a str,
-    in_path: Vec<Field>,
-    in_query: Vec<Vec<Field>>,
-    body: Option<Shape>,
-    is_json: bool,
-    needs_header: bool,
-    response: Option<Shape>,
+struct Api<'a> {
+    endpoints: Vec<Endpoint<'a>>,
+    /// The keys of the reads that have none in their paths.
+    keys: Keys,
+    /// For each [pattern] that ends in an id from the server, the name that remembers it.
+    ids: BTreeMap<String, String>,
 }
 
-struct Api<'a> {
-    base: &'a str,
-    endpoints: Vec<Endpoint<'a>>,
-    /// The name under which the ids below a path are remembered.
-    ids: BTreeMap<&'a str, String>,
+/// An id that the server chooses.
+struct NewId {
+    /// The pattern of the path that ends in it.
+    of: String,
+    pointer: String,
+}
+
+fn lacks(reference: &str) -> String {
+    let advice = if reference.starts_with('#') {
+        "correct that"
+    } else {
+        "bundle your files into one"
+    };
+    format!("these refer to {reference:?}, which is not in the file; {advice}")
 }
 
 pub fn of_openapi(file: &Path) -> Result<Draft, String> {
-    let (document, mut draft) = (Document::read(file)?, Draft::default());
+    let (document, mut draft) = (Document::read(file)?, Draft::for_probe());
     draft.client = "client.http = \"http://{ip}:{port}\"".to_owned();
-    let paths = entries(&document.0["paths"]).filter(|it| it.0.starts_with('/'));
-    let endpoints = paths.flat_map(|(path, item)| {
-        METHODS.map(|it| Endpoint::of(&document, it, path, document.resolved(item)))
-    });
+    let mut endpoints = Vec::new();
+    for (path, item) in entries(&document.root["paths"]).filter(|(path, _)| path.starts_with('/')) {
+        let item = document.resolved(item);
+        draft.ops.extend(
+            item["$ref"]
+                .as_str()
+                .map(|reference| Entry::new(path).off(Some(lacks(reference)))),
+        );
+        endpoints.extend(
+            METHODS
+                .iter()
+                .filter_map(|method| Endpoint::of(&document, method, path, item)),
+        );
+    }
+    // A path comes before those below it, which need its ids.
+    endpoints.sort_by_cached_key(|endpoint| pattern(endpoint.path));
+    let mut keys = Keys::default();
+    for read in endpoints
+        .iter()
+        .filter(|read| read.is_read() && !read.path.contains('{'))
+    {
+        let mut fields = read.in_query.clone();
+        // Most such fields only filter a list.
+        fields.retain(|group| {
+            group
+                .iter()
+                .any(|field| field.is_required == Some(true) || guesses::noun(&field.name) == "key")
+        });
+        keys.add_read(&Shape::Object(fields));
+        read.body.iter().for_each(|body| keys.add_read(body));
+    }
     let mut api = Api {
-        base: base_path(&document.0),
-        endpoints: endpoints.flatten().collect(),
+        endpoints,
+        keys,
         ids: BTreeMap::new(),
     };
-    // A path comes before those below it, which need its ids.
-    api.endpoints.sort_by_key(|it| it.path);
     for at in 0..api.endpoints.len() {
         api.add(at, &mut draft);
     }
     Ok(draft)
 }
 
-/// The host of a server's URL is never used.
-fn base_path(root: &Json) -> &str {
-    let url = root["basePath"]
-        .as_str()
-        .or(root["servers"][0]["url"].as_str())
-        .unwrap_or_default();
-    let rest = url.split_once("//").map_or(url, |it| it.1);
-    rest.find('/')
-        .map_or("", |at| rest[at..].trim_end_matches('/'))
-}
-
-/// The schema of a body, and whether that is JSON.
-fn content(body: &Json) -> Option<(&Json, bool)> {
-    let json = entries(&body["content"]).find(|it| it.0.contains("json"));
-    let any = json.or(entries(&body["content"]).next());
-    any.map(|it| (&it.1["schema"], json.is_some()))
-        .or(body.get("schema").map(|it| (it, true)))
-}
-
-impl<'a> Endpoint<'a> {
-    fn of(
-        document: &Document,
-        method: &'static str,
-        path: &'a str,
-        item: &Json,
-    ) -> Option<Endpoint<'a>> {
-        let own = item.get(method)?;
-        let all = items(&own["parameters"]).chain(items(&item["parameters"]));
-        let all = Vec::from_iter(all.map(|it| document.resolved(it)));
-        let within = |place: &'static str| all.iter().copied().filter(move |it| it["in"] == place);
-        let field = |it: &Json| {
-            Some(Field {
-                name: it["name"].as_str()?.to_owned(),
-                shape: document.of_request(it.get("schema").unwrap_or(it))?,
-                is_required: Some(it["required"] == true),
-            })
-        };
-        let body = content(
-            within("body")
-                .next()
-                .unwrap_or(document.resolved(&own["requestBody"])),
-        );
-        let success = entries(&own["responses"]).find(|it| it.0.starts_with('2'));
-        Some(Endpoint {
-            method,
-            path,
-            in_path: within("path").filter_map(field).collect(),
-            in_query: within("query")
-                .filter_map(field)
-                .map(|it| vec![it])
-                .collect(),
-            body: body.and_then(|it| document.of_request(it.0)),
-            is_json: body.is_none_or(|it| it.1),
-            needs_header: within("header").any(|it| it["required"] == true),
-            response: success
-                .and_then(|it| document.of_response(content(document.resolved(it.1))?.0)),
-        })
-    }
-
-    /// The path without its parameters.
-    fn words(&self) -> String {
-        Vec::from_iter(self.path.split('/').filter(|it| !it.contains('{'))).join("/")
-    }
+/// The pointer to a field of this name, at the top of a response or within one of its fields.
+fn pointer_to(response: &Shape, is_wanted: impl Fn(&str) -> bool) -> Option<String> {
+    let own = |shape: &Shape| {
+        Some(
+            shape
+                .fields()
+                .find(|field| is_wanted(&field.name))?
+                .name
+                .clone(),
+        )
+    };
+    let within = || {
+        response
+            .fields()
+            .find_map(|outer| Some(format!("{}/{}", outer.name, own(&outer.shape)?)))
+    };
+    own(response)
+        .or_else(within)
+        .map(|path| format!("/body/{path}"))
 }
 
 impl Api<'_> {
-    /// Whether paths below this one have a parameter of their own.
-    fn is_container(&self, path: &str) -> bool {
-        self.endpoints.iter().any(|it| {
-            it.path
-                .strip_prefix(path)
-                .is_some_and(|rest| rest.contains('{'))
+    fn has_below(&self, above: &str, is_wanted: impl Fn(&Endpoint<'_>, &str) -> bool) -> bool {
+        self.endpoints.iter().any(|endpoint| {
+            pattern(endpoint.path)
+                .strip_prefix(above)
+                .is_some_and(|rest| is_wanted(endpoint, rest))
         })
     }
 
-    /// The path of what a POST to this endpoint creates, and the name of its last parameter.
-    fn created_by(&self, endpoint: &Endpoint<'_>) -> Option<(&str, &str)> {
-        let own = endpoint.path.trim_end_matches('/');
-        self.endpoints
-            .iter()
-            .filter(|_| endpoint.method == "post")
-            .find_map(|it| {
-                let (name, _) = it
-                    .path
-                    .strip_prefix(own)?
-                    .strip_prefix("/{")?
-                    .split_once('}')?;
-                Some((&it.path[..own.len() + name.len() + "/{}".len()], name))
-            })
+    /// Whether paths below this pattern have a parameter of their own.
+    fn is_container(&self, above: &str) -> bool {
+        self.has_below(above, |_, rest| rest.contains('{'))
     }
 
-    /// The field of the response that has an id which the request has not chosen.
-    fn new_id(&self, endpoint: &Endpoint<'_>) -> Option<String> {
-        let (_, parameter) = self.created_by(endpoint)?;
-        let id_in = |shape: &Option<Shape>| {
-            let mut names = shape
-                .iter()
-                .flat_map(Shape::fields)
-                .map(|it| it.name.clone());
-            names.find(|it| it == parameter || it == "id")
-        };
-        id_in(&endpoint.response).filter(|_| id_in(&endpoint.body).is_none())
+    /// The pattern of what the endpoint creates.
+    fn created_by(&self, endpoint: &Endpoint<'_>) -> Option<String> {
+        let own = pattern(endpoint.path);
+        match endpoint.method {
+            "post" | "put"
+                if own.ends_with('}')
+                    && !self.has_below(&own, |_, rest| rest.starts_with("/{")) =>
+            {
+                Some(own)
+            }
+            "post" => Some(own + "/{}").filter(|created| self.has_below(created, |_, _| true)),
+            "put" => Some(own).filter(|own| own.ends_with('}')),
+            _ => None,
+        }
+    }
+
+    /// The patterns of the paths that end in a parameter of this name.
+    fn ending_in<'s>(&'s self, name: &'s str) -> impl Iterator<Item = (&'s Endpoint<'s>, String)> {
+        self.endpoints.iter().filter_map(move |endpoint| {
+            let (before, _) = endpoint.path.split_once(&format!("{{{name}}}"))?;
+            Some((endpoint, pattern(&format!("{before}{{}}"))))
+        })
+    }
+
+    fn new_id(&self, endpoint: &Endpoint<'_>) -> Option<NewId> {
+        let own = pattern(endpoint.path);
+        let linked = endpoint
+            .links
+            .iter()
+            .filter(|_| endpoint.method == "post")
+            .find_map(|link| {
+                let mut targets = self.ending_in(link.parameter);
+                let (_, of) = targets
+                    .find(|(target, _)| link.operation.is_none() || target.id == link.operation)?;
+                (!own.starts_with(&of)).then(|| NewId {
+                    of,
+                    pointer: link.pointer.clone(),
+                })
+            });
+        if linked.is_some() {
+            return linked;
+        }
+        let of = self
+            .created_by(endpoint)
+            .filter(|created| *created != own)?;
+        let is_id = |name: &str| name == "id" || self.ending_in(name).any(|(_, other)| other == of);
+        let mut sent = endpoint.body.iter().flat_map(Shape::fields);
+        if sent.any(|field| is_id(&field.name) && field.is_required != Some(false)) {
+            return None;
+        }
+        let in_body = endpoint
+            .response
+            .as_ref()
+            .and_then(|response| pointer_to(response, is_id));
+        let pointer = in_body.or(endpoint.has_location.then(|| format!("/{LOCATION}")))?;
+        Some(NewId { of, pointer })
     }
 
     fn add(&mut self, at: usize, draft: &mut Draft) {
         let endpoint = &self.endpoints[at];
-        let (method, words, new_id) = (endpoint.method, endpoint.words(), self.new_id(endpoint));
-        let is_put = method == "put" && endpoint.path.ends_with('}');
-        let created = self
-            .created_by(endpoint)
-            .map(|it| it.0)
-            .or(is_put.then_some(endpoint.path));
-        let is_form = !endpoint.is_json && matches!(endpoint.body, Some(Shape::Object(_)));
-        let lack = (endpoint.needs_header || is_form).then_some("these need a form or a header");
-        let last_word = words.rsplit('/').next().unwrap_or_default();
+        let (method, new_id, created) = (
+            endpoint.method,
+            self.new_id(endpoint),
+            self.created_by(endpoint),
+        );
+        let is_update = created
+            .as_ref()
+            .is_some_and(|created| self.ids.contains_key(created));
         let operation = Operation {
             name: format!(
                 "{} {}",
                 method.to_uppercase(),
                 endpoint.path.replace('{', ":").replace('}', "")
             ),
-            danger: guesses::danger(&words).or(lack),
-            is_read: method == "get" || method == "post" && guesses::is_read(last_word),
-            is_first: new_id.is_none() && created.is_some_and(|it| self.is_container(it)),
+            obstacle: endpoint.obstacle.clone(),
+            keys: if created.is_some() && !endpoint.path.ends_with('}') {
+                self.keys.with_bare_names()
+            } else {
+                self.keys.clone()
+            },
+            is_read: endpoint.is_read(),
+            is_first: new_id.is_none()
+                && !is_update
+                && created
+                    .as_ref()
+                    .is_some_and(|created| self.is_container(created)),
             is_rare: method == "delete",
             response: endpoint.response.clone(),
             write: &|writer| {
-                writer.keys.extend(new_id.clone());
+                let id = new_id.iter().filter_map(|id| id.pointer.rsplit('/').next());
+                writer.keys.extend(id.map(str::to_owned));
                 self.request(endpoint, writer)
             },
         };
-        match (operation.add_to(draft), new_id) {
-            (Ok(entry), Some(id)) => {
-                let rule = draft.rule(&format!("create {words}"), vec![entry]);
+        let added = operation.add_to(draft);
+        draft.has_queued_writes |= added.is_ok() && endpoint.is_queued;
+        match (added, new_id) {
+            (Ok(entry), Some(NewId { of, pointer })) if !self.ids.contains_key(&of) => {
+                let rule = draft.rule(&format!("create {}", endpoint.last_word()), vec![entry]);
                 let name = rule_name(&format!("id from {rule}"));
                 draft.first.push(Entry::new(format!("{{{rule}}}")));
                 draft.ops.push(Entry::new(format!("{{{rule}}}")));
-                draft
-                    .remember
-                    .insert(name.clone(), (rule, format!("/body/{id}")));
-                let ignored = Entry::default().with("request", "*").with("field", id);
-                draft.add_ignored(
-                    ignored
-                        .with("only", "reference")
-                        .guessing("each server has its own ids"),
-                );
-                let path = endpoint.path.trim_end_matches('/');
+                if let Some(field) = pointer.rsplit('/').next() {
+                    let ignored = Entry::default().with("request", "*").with("field", field);
+                    draft.add_ignored(
+                        ignored
+                            .with("only", "reference")
+                            .guessing("each server has its own ids"),
+                    );
+                }
+                draft.remember.insert(name.clone(), (rule, pointer));
                 if endpoint.in_path.is_empty() {
-                    let path = format!("{}{path}", self.base);
+                    let path = format!("{}{}", endpoint.base, endpoint.path.trim_end_matches('/'));
                     let read =
                         format!("GET {}/{{group}}", utf8_percent_encode(&path, NOT_IN_PATHS));
                     let guess = "this finds nothing, but a dump needs one read without an id";
                     draft.dump.push(Entry::new(read).guessing(guess));
                 }
-                self.ids.insert(path, name);
+                self.ids.insert(of, name);
             }
             (Ok(entry) | Err(entry), _) => draft.ops.push(entry),
         }
     }
 
+    /// A parameter of the same name within the same container is the same id.
+    fn id_for(&self, name: &str, above: &str) -> Option<&String> {
+        let is_near = |of: &String| above.starts_with(of.trim_end_matches("{}"));
+        let mut alike = self.ending_in(name).map(|(_, of)| of).filter(is_near);
+        self.ids
+            .get(above)
+            .or_else(|| alike.find_map(|of| self.ids.get(&of)))
+    }
+
+    /// `above` is the pattern of the path up to and including the parameter.
+    fn parameter(&self, name: &str, shape: &Shape, above: &str, writer: &mut Writer<'_>) -> String {
+        let is_container = self.is_container(above);
+        let is_created = || {
+            self.endpoints
+                .iter()
+                .any(|other| self.created_by(other).as_deref() == Some(above))
+        };
+        let text = match (self.id_for(name, above), shape) {
+            (Some(id), _) => format!("{{{id}}}"),
+            (None, Shape::Example(example, _)) if is_container && !is_created() => {
+                return in_url(example);
+            }
+            _ => {
+                let purpose = if is_container { Purpose::Container } else { Purpose::Key };
+                let text = writer.scalar(name, purpose, shape, in_url);
+                if !shape.is_text() {
+                    return text;
+                }
+                text
+            }
+        };
+        if self.has_below(above, |other, _| other.is_read()) {
+            writer.keys.insert(name.to_owned());
+        }
+        text
+    }
+
     fn request(&self, endpoint: &Endpoint<'_>, writer: &mut Writer<'_>) -> String {
-        let plain = |it| utf8_percent_encode(it, NOT_IN_PATHS).to_string();
+        let plain = |text| utf8_percent_encode(text, NOT_IN_PATHS).to_string();
         let (method, path) = (endpoint.method.to_uppercase(), endpoint.path);
-        let (mut text, mut rest) = (format!("{method} {}", plain(self.base)), path);
+        let (mut text, mut rest) = (format!("{method} {}", plain(&endpoint.base)), path);
         while let Some((before, after)) = rest.split_once('{')
             && let Some((name, after)) = after.split_once('}')
         {
-            let above = &path[..path.len() - rest.len() + before.len()];
-            let field = endpoint.in_path.iter().find(|it| it.name == name);
-            let is_container = self.is_container(&path[..path.len() - after.len()]);
-            let purpose = if is_container { Purpose::Container } else { Purpose::Key };
+            let field = endpoint.in_path.iter().find(|field| field.name == name);
+            let shape = field.map_or(&Shape::TEXT, |field| &field.shape);
             text += &plain(before);
-            text += &match self.ids.get(above.trim_end_matches('/')) {
-                Some(id) => {
-                    writer.keys.insert(name.to_owned());
-                    format!("{{{id}}}")
-                }
-                None => writer.scalar(
-                    name,
-                    purpose,
-                    field.map_or(&Shape::TEXT, |it| &it.shape),
-                    in_url,
-                ),
-            };
+            text += &self.parameter(
+                name,
+                shape,
+                &pattern(&path[..path.len() - after.len()]),
+                writer,
+            );
             rest = after;
         }
         text += &plain(rest);
-        let name = format!(
-            "{method} {}",
-            endpoint.words().rsplit('/').next().unwrap_or_default()
-        );
+        let name = format!("{method} {}", endpoint.last_word());
         let query = writer.fields(
             &format!("{name} query"),
             &endpoint.in_query,
             "&",
-            |writer, it| {
-                let value = writer.scalar(&it.name, purpose(&it.name), &it.shape, in_url);
-                format!("{}={value}", in_url(&it.name.as_str().into()))
+            |writer, field| {
+                let value = writer.scalar(
+                    &field.name,
+                    writer.purpose(&field.name),
+                    &field.shape,
+                    in_url,
+                );
+                format!("{}={value}", in_url(&field.name.as_str().into()))
             },
         );
         text += &if query.is_empty() { query } else { format!("?{query}") };
+        let stores = endpoint.method != "post" && endpoint.method != "delete"
+            || self.created_by(endpoint).is_some()
+            || guesses::stores(&endpoint.last_word());
         match &endpoint.body {
+            Some(body @ (Shape::Object(_) | Shape::Either(_))) if stores => {
+                text + " " + &writer.json_with_value(&name, body)
+            }
             Some(body @ (Shape::Object(_) | Shape::Either(_))) => {
                 text + " " + &writer.json(&name, body)
             }

@@ -2,38 +2,87 @@
 
 use std::path::PathBuf;
 
-use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, Syntax};
 
-use super::bodies::{Field, LEVELS_MAX, Operation, Shape, VALUES_MAX};
+use super::bodies::Operation;
 use super::guesses;
+use super::shapes::{Field, Keys, LEVELS_MAX, Shape, VALUES_MAX};
 use super::text::Draft;
 use crate::targets::grpc::messages::Type;
 use crate::targets::grpc::schema::Schema;
 
+fn request_of(method: &MethodDescriptor) -> Shape {
+    let request = Shapes::default().of(&Type::of_request(method));
+    request.unwrap_or(Shape::Object(Vec::new()))
+}
+
+/// Why a method starts commented out, whatever its keys are.
+fn obstacle(method: &MethodDescriptor, imported: &[&PathBuf]) -> Option<&'static str> {
+    let (name, file) = (method.name(), method.parent_file());
+    if imported.iter().any(|path| path.as_os_str() == file.name()) {
+        Some("these belong to an imported file; list that file too if the server has them")
+    } else if guesses::is_dangerous(name)
+        || guesses::words(name)
+            .iter()
+            .any(|word| guesses::is_dangerous(word))
+    {
+        Some(guesses::IS_DANGEROUS)
+    } else {
+        let is_endless = method.is_client_streaming() || !guesses::is_read(name);
+        (method.is_server_streaming() && is_endless).then_some(guesses::MAY_WAIT)
+    }
+}
+
 pub fn of_proto(files: &[PathBuf]) -> Result<Draft, String> {
-    let (schema, mut draft) = (Schema::read(files)?, Draft::default());
+    let (schema, mut draft) = (Schema::read(files)?, Draft::for_probe());
+    let given = Vec::from_iter(files.iter().filter_map(|path| path.canonicalize().ok()));
+    let imported = Vec::from_iter(schema.files.iter().filter(|path| !given.contains(path)));
     let files = toml::Value::from(Vec::from_iter(
         files.iter().map(|it| it.display().to_string()),
     ));
     draft.client = format!("client.grpc = {{ url = \"http://{{ip}}:{{port}}\", proto = {files} }}");
+    let mut keys = Keys::default();
     for method in schema.methods() {
-        let (name, own) = (schema.short_name(&method), method.name());
-        let request = Shapes::default().of(&Type::of_request(&method));
-        let request = request.unwrap_or(Shape::Object(Vec::new()));
-        // A service such as `ClusterStore` is not about the cluster.
-        let service = method.parent_service().name().trim_end_matches("Service");
-        let of_service = guesses::danger(service).filter(|_| guesses::words(service).len() == 1);
-        let is_endless = method.is_client_streaming() && method.is_server_streaming();
+        if guesses::is_read(method.name()) && obstacle(&method, &imported).is_none() {
+            keys.add_read(&request_of(&method));
+        }
+    }
+    for method in schema.methods() {
+        let (name, own, request) = (
+            schema.short_name(&method),
+            method.name(),
+            request_of(&method),
+        );
+        // In `CreateBucket` or `Buckets/Create`, a bare `name` is that of a bucket.
+        let subjects = Vec::from_iter(
+            guesses::words(&name)
+                .into_iter()
+                .filter(|word| keys.has(word)),
+        );
+        let names_container = |text: &str| guesses::purpose(text) == guesses::Purpose::Container;
+        let texts = request.texts(true);
+        let has_only_containers = !texts
+            .iter()
+            .any(|field| guesses::noun(&field.name) == "key");
+        let is_of_container = subjects.iter().any(|word| names_container(word))
+            || texts.iter().any(|field| names_container(&field.name));
         let operation = Operation {
             name: name.clone(),
-            danger: guesses::danger(own)
-                .or(of_service)
-                .or(is_endless.then_some(guesses::MAY_WAIT)),
+            obstacle: obstacle(&method, &imported).map(str::to_owned),
+            keys: if subjects.is_empty() { keys.clone() } else { keys.with_bare_names() },
             is_read: guesses::is_read(own),
-            is_first: guesses::creates_container(own),
-            is_rare: guesses::has(own, "delete drop remove clear"),
+            is_first: guesses::has(own, "create") && is_of_container && has_only_containers,
+            is_rare: guesses::removes(own),
             response: Shapes::default().of(&Type::of(Kind::Message(method.output()))),
-            write: &|writer| format!("{name} {}", writer.json(own, &request)),
+            write: &|writer| {
+                let has_value = guesses::stores(own) && !guesses::has(own, "create");
+                let body = if has_value {
+                    writer.json_with_value(own, &request)
+                } else {
+                    writer.json(own, &request)
+                };
+                format!("{name} {body}")
+            },
         };
         let (Ok(entry) | Err(entry)) = operation.add_to(&mut draft);
         draft.ops.push(entry);
@@ -65,7 +114,7 @@ impl Shapes {
                 least: 0,
                 most: i32::MAX.into(),
             },
-            Type::List(item) => Shape::List(self.of(item)?.into()),
+            Type::List(item) => Shape::list(self.of(item)?),
             Type::Map(value) => Shape::map(self.of(value)?),
             Type::Message(it) => self.of_message(it)?,
             Type::Special => return None,
@@ -93,10 +142,16 @@ impl Shapes {
     }
 
     fn of_field(&mut self, field: &FieldDescriptor) -> Option<Field> {
+        // In proto2, even the key is usually marked as optional.
+        let is_optional = field.parent_file().syntax() == Syntax::Proto3
+            && field.field_descriptor_proto().proto3_optional();
         Some(Field {
             name: field.name().to_owned(),
             shape: self.of(&Type::of_field(field))?,
-            is_required: field.is_required().then_some(true),
+            is_required: field
+                .is_required()
+                .then_some(true)
+                .or(is_optional.then_some(false)),
         })
     }
 }

@@ -31,7 +31,7 @@ message Write {
   uint32 ttl_ms = 7;
   string callback_url = 8;
 }
-message Range { string start_key = 1; string end_key = 2; uint32 limit = 3; }
+message Range { string start_key = 1; string end_key = 2; uint32 limit = 3; string bucket = 4; }
 message Start { string start = 1; }
 message Reply { int32 leader_id = 1; }"#;
 
@@ -80,15 +80,16 @@ fn services_become_requests_that_fit_them() {
     let (draft, schema) = (of_proto(&files).unwrap(), Schema::read(&files).unwrap());
     let (grammar, requests) = grammar(&draft);
     assert_eq!(grammar.ops.len(), 3, "{}", draft.text("api"));
-    assert!(draft.text("api").contains("# 'ClusterStore/Shutdown"));
+    assert!(draft.text("api").contains("# \"ClusterStore/Shutdown"));
     assert_eq!(
         grammar.first[0].text(),
         r#"ClusterStore/CreateBucket {"name": "{group}a"}"#
     );
-    let scan =
-        r#"ClusterStore/Scan {"start_key": "{group}a", "end_key": "{group}z", "limit": 100}"#;
+    let scan = r#"ClusterStore/Scan {"start_key": "{group}a", "end_key": "{group}z", "limit": 100, "bucket": "{group}a"}"#;
     assert_eq!(grammar.dump, [scan]);
-    assert!(requests.iter().any(|it| it.contains("SAFE")));
+    let options = &grammar.off.as_ref().unwrap()["put-option"];
+    assert!(options.iter().any(|option| option.text().contains("mode")));
+    assert!(requests.iter().all(|request| !request.contains("mode")));
     for request in requests {
         let (method, body) = request.split_once(' ').unwrap();
         messages::encode(&schema.method(method).unwrap(), body).unwrap();
@@ -111,7 +112,52 @@ fn an_id_from_the_server_is_remembered() {
             .all(|it| it.starts_with("POST /v1/notes {") || it.contains("{id-"))
     );
     let (_dir, [file]) = saved("a.yaml", &OPENAPI.replace("#/Note", "note.yaml"));
-    assert!(of_openapi(&file).err().unwrap().contains("note.yaml"));
+    assert!(
+        of_openapi(&file)
+            .unwrap()
+            .text("api")
+            .contains("refer to \"note.yaml\"")
+    );
+}
+
+#[test]
+fn each_part_of_openapi_reaches_the_requests() {
+    let file = "\u{feff}
+servers: [{ url: 'http://store.invalid/{edition}', variables: { edition: { default: v2 } } }]
+paths:
+  /about: { get: { responses: { 200: { $ref: '#/Nowhere' } } } }
+  /boxes: { post: { responses: { 201: { headers: { location: {} } } } } }
+  /boxes/{box}: { get: {} }
+  /carts:
+    post:
+      responses: { 202: { links: { a: { parameters: { cart: '$response.body#/made/number' } } } } }
+  /shop/{cart}: { get: {} }
+  /files/{name}:
+    servers: [{ url: /raw }]
+    parameters: [{ in: query, name: form, required: true, schema: { enum: [long] } }]
+    get: { parameters: [{ in: query, name: form, required: true, example: short }] }
+    put: { requestBody: { content: { application/json: { example: { size: 3 } } } } }
+";
+    let (_dir, [file]) = saved("a.yaml", file);
+    let (grammar, requests) = grammar(&of_openapi(&file).unwrap());
+    let pointers = Vec::from_iter(grammar.remember.values().map(|source| &source.pointer));
+    assert_eq!(pointers, ["/location", "/body/made/number"]);
+    for read in [
+        "GET /v2/shop/{id-from-create-carts}",
+        "GET /raw/files/{key}?form=short",
+    ] {
+        assert!(
+            grammar.dump.iter().any(|own| own == read),
+            "{:?}",
+            grammar.dump
+        );
+    }
+    assert!(
+        requests
+            .iter()
+            .any(|request| request.ends_with(r#"?form=long {"size": 3}"#))
+    );
+    assert!(grammar.settle_ms.is_some());
 }
 
 fn name() -> impl Strategy<Value = String> {

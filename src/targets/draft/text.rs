@@ -8,6 +8,9 @@ use crate::text::clip::escaped;
 /// The key that most operations use, and that `first` creates. With its group's name it has eight
 /// letters and digits, so it is also valid base64.
 pub const MAIN_KEY: &str = "{group}a";
+pub const OTHER_KEY: &str = "{group}b";
+
+const QUEUED_WRITES_SETTLE_MS: u32 = 200;
 
 #[derive(Default)]
 pub struct Draft {
@@ -20,7 +23,10 @@ pub struct Draft {
     pub(super) per_group: Vec<Entry>,
     /// The rule and the pointer for each name.
     pub(super) remember: BTreeMap<String, (String, String)>,
+    pub(super) has_queued_writes: bool,
     rules: BTreeMap<String, Vec<Entry>>,
+    /// The alternatives of rules that are switched off. `None` if `probe` has nothing to correct.
+    off: Option<BTreeMap<String, Vec<Entry>>>,
 }
 
 /// An element of a list in the grammar.
@@ -104,11 +110,23 @@ pub fn rule_name(wish: &str) -> String {
 }
 
 impl Draft {
+    /// A draft that `probe --update` is to correct.
+    pub(super) fn for_probe() -> Draft {
+        Draft {
+            off: Some(BTreeMap::new()),
+            ..Draft::default()
+        }
+    }
+
     /// Adds a rule unless the draft already has it, and returns its name.
     pub(super) fn rule(&mut self, wish: &str, alternatives: Vec<Entry>) -> String {
         if let Some((name, _)) = self.rules.iter().find(|it| *it.1 == alternatives) {
             return name.clone();
         }
+        self.new_rule(wish, alternatives)
+    }
+
+    fn new_rule(&mut self, wish: &str, alternatives: Vec<Entry>) -> String {
         let wish = rule_name(wish);
         let mut names = (1..).map(|n| if n == 1 { wish.clone() } else { format!("{wish}-{n}") });
         let is_free =
@@ -143,13 +161,26 @@ impl Draft {
         }
     }
 
+    /// A placeholder that stands for nothing, until one of the texts is switched on.
+    pub(super) fn options(&mut self, wish: &str, texts: &[String]) -> String {
+        if texts.is_empty() {
+            return String::new();
+        }
+        let name = self.new_rule(wish, vec![Entry::new("")]);
+        let placeholder = format!("{{{name}}}");
+        self.off
+            .get_or_insert_default()
+            .insert(name, texts.iter().map(Entry::new).collect());
+        placeholder
+    }
+
     pub(super) fn key(&mut self) -> String {
         let main = Entry::new(MAIN_KEY)
             .with("weight", 3)
             .guessing("a key may be any short word");
         format!(
             "{{{}}}",
-            self.rule("key", vec![main, Entry::new("{group}b")])
+            self.rule("key", vec![main, Entry::new(OTHER_KEY)])
         )
     }
 
@@ -210,8 +241,21 @@ impl Draft {
             let _ = writeln!(out, "# Guess: the server chooses this id.");
             let _ = writeln!(out, "remember.{name} = {}", source.value());
         }
+        if self.has_queued_writes {
+            let _ = writeln!(
+                out,
+                "# Guess: writes that answer 202 take this long to show."
+            );
+            let _ = writeln!(out, "settle-ms = {QUEUED_WRITES_SETTLE_MS}");
+        }
         let _ = writeln!(out, "\n[workload.{workload}.grammar.rules]");
         out.extend(self.rules.iter().map(|(name, entries)| list(name, entries)));
+        if let Some(off) = &self.off {
+            let about =
+                "These are switched off. `faultbench probe --update` switches on those that work.";
+            let _ = writeln!(out, "\n# {about}\n[workload.{workload}.grammar.off]");
+            out.extend(off.iter().map(|(name, entries)| list(name, entries)));
+        }
         out
     }
 }

@@ -25,7 +25,10 @@ pub async fn ask(
     let mut responses = Vec::new();
     for request in requests {
         let response = response(channel, schema, rules, request, &mut check_leader).await;
-        responses.push(response.map_err(|it| it.after(&responses))?);
+        responses.push(response.map_err(|lack| {
+            lack.after(&responses)
+                .of_one_among(requests, responses.len())
+        })?);
     }
     Ok(responses)
 }

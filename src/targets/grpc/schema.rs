@@ -16,6 +16,10 @@ use prost_reflect::{DescriptorPool, MethodDescriptor};
 use crate::text::names;
 
 const FILE_BYTES_MAX: u64 = 64 << 20;
+/// Many services return this message, and few keep a copy of its file.
+const STATUS_FILE: &str = "google/rpc/status.proto";
+const STATUS: &str = r#"syntax = "proto3"; package google.rpc; import "google/protobuf/any.proto";
+message Status { int32 code = 1; string message = 2; repeated google.protobuf.Any details = 3; }"#;
 
 #[derive(Debug, Clone)]
 pub struct Schema {
@@ -60,7 +64,7 @@ impl Schema {
                 parsed.extend(set.map_err(|_| unreadable(&path, expected))?.file);
                 continue;
             }
-            let mut file = parse(&path.to_string_lossy(), &String::from_utf8_lossy(&bytes))?;
+            let mut file = parse(&path.to_string_lossy(), &text_of(&bytes))?;
             for import in file.dependency.iter_mut().filter(|it| !is_built_in(it)) {
                 if let Some(found) = find(Path::new(import), &path, &listed) {
                     *import = found.to_string_lossy().into_owned();
@@ -77,6 +81,19 @@ impl Schema {
         let mut known = BTreeSet::new();
         files.retain(|it| !is_built_in(it.name()) && known.insert(it.name().to_owned()));
         files.iter_mut().for_each(drop_options);
+        let needs_status = files
+            .iter()
+            .any(|file| file.dependency.iter().any(|name| name == STATUS_FILE));
+        let has_status = |file: &FileDescriptorProto| {
+            file.package() == "google.rpc"
+                && file
+                    .message_type
+                    .iter()
+                    .any(|message| message.name() == "Status")
+        };
+        if needs_status && !files.iter().any(has_status) && known.insert(STATUS_FILE.to_owned()) {
+            files.push(parse(STATUS_FILE, STATUS)?);
+        }
         let imports = files.iter().flat_map(|it| it.dependency.clone());
         let absent =
             Vec::from_iter(imports.filter(|it| !is_built_in(it) && known.insert(it.clone())));
@@ -158,6 +175,20 @@ pub fn contents(path: &Path) -> Result<Vec<u8>, String> {
         ));
     }
     fs::read(path).map_err(|it| unreadable(path, it))
+}
+
+/// The text of such a file, without a byte order mark.
+pub fn text_of(bytes: &[u8]) -> String {
+    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&Vec::from_iter(
+            rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])),
+        ))
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+    }
 }
 
 pub fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {

@@ -34,7 +34,10 @@ pub async fn ask(
             Err(HttpError::NotSent(why)) => Err(NoResponse::NoEffect(why)),
             Err(HttpError::InDoubt(why)) => Err(NoResponse::InDoubt(why)),
         };
-        responses.push(response.map_err(|it| it.after(&responses))?);
+        responses.push(response.map_err(|lack| {
+            lack.after(&responses)
+                .of_one_among(requests, responses.len())
+        })?);
     }
     Ok(responses)
 }
@@ -67,10 +70,23 @@ fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
         let why = "the response may be cut off, because it has no length and is not JSON";
         Err(NoResponse::InDoubt(why.to_owned()))
     } else {
-        Ok(record([
+        let fields = [
             ("status", Value::Int(code.into())),
             ("body", body(&answer.body)),
-        ]))
+        ];
+        // Its start may name the node, and its end is the id of what was created.
+        let location = answer.location.as_deref().filter(|_| status.is_success());
+        let id = location.and_then(|url| {
+            url.split(['?', '#'])
+                .next()?
+                .rsplit('/')
+                .find(|part| !part.is_empty())
+        });
+        Ok(record(
+            fields
+                .into_iter()
+                .chain(id.map(|id| (super::LOCATION, Value::str(id)))),
+        ))
     }
 }
 

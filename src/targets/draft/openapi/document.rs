@@ -1,12 +1,13 @@
 //! Reads an OpenAPI file, and the JSON schemas in it.
 
+use std::cell::Cell;
 use std::path::Path;
 
 use serde_json::Value as Json;
 
 use crate::targets::compose::yaml;
-use crate::targets::draft::bodies::{Field, LEVELS_MAX, Shape, TEXT_CHARS_MAX, VALUES_MAX};
-use crate::targets::grpc::schema::contents;
+use crate::targets::draft::shapes::{Field, LEVELS_MAX, Shape, TEXT_CHARS_MAX, VALUES_MAX};
+use crate::targets::grpc::schema::{contents, text_of};
 
 /// A valid text for each format that a short word would not fit.
 const FORMATS: [(&str, &str); 4] = [
@@ -16,7 +17,15 @@ const FORMATS: [(&str, &str); 4] = [
     ("email", "a@example.invalid"),
 ];
 
-pub struct Document(pub Json);
+/// A list of real numbers is usually a vector, and all of those must have one length.
+const VECTOR_LENGTH: u64 = 3;
+const LIST_LENGTH_MAX: u64 = 64;
+
+pub struct Document {
+    pub root: Json,
+    /// The last reference that has led nowhere.
+    broken_reference: Cell<Option<String>>,
+}
 
 fn json(node: yaml::Node) -> Json {
     match node.value {
@@ -33,6 +42,62 @@ fn json(node: yaml::Node) -> Json {
     }
 }
 
+/// The shape with the values of an example. A host or a file in it is never used.
+fn like(shape: Shape, example: &Json) -> Shape {
+    match (shape, example) {
+        (shape, Json::String(text)) if text.contains("://") || text.starts_with('/') => shape,
+        (Shape::Example(_, inner), _) => like(*inner, example),
+        (shape @ (Shape::Text { .. } | Shape::Base64), Json::String(_) | Json::Number(_)) => {
+            Shape::Example(
+                crate::targets::json_calls::plain(example).into(),
+                shape.into(),
+            )
+        }
+        (shape @ Shape::Integer { .. }, Json::Number(_)) => {
+            Shape::Example(example.clone(), shape.into())
+        }
+        (Shape::List { item, length_min }, Json::Array(items)) => Shape::List {
+            item: items.first().into_iter().fold(*item, like).into(),
+            // A vector has a fixed length.
+            length_min: if items.len() > 1 && items.iter().all(Json::is_number) {
+                items.len()
+            } else {
+                length_min
+            },
+        },
+        (Shape::Object(mut groups), Json::Object(values)) => {
+            for field in groups.iter_mut().flatten() {
+                if let Some(value) = values.get(&field.name) {
+                    field.shape = like(field.shape.clone(), value);
+                }
+            }
+            Shape::Object(groups)
+        }
+        (Shape::Either(mut all), Json::Object(_)) => {
+            all.splice(..0, of_example(example, LEVELS_MAX));
+            Shape::Either(all)
+        }
+        (shape, _) => shape,
+    }
+}
+
+/// The shape that an example has, for a value without a schema.
+fn of_example(example: &Json, levels: usize) -> Option<Shape> {
+    let levels = levels.checked_sub(1)?;
+    match example {
+        Json::Null => None,
+        Json::String(_) => Some(like(Shape::TEXT, example)),
+        Json::Array(items) => of_example(items.first()?, levels).map(Shape::list),
+        Json::Object(values) => {
+            let field = |(name, value): (&String, _)| {
+                Some(vec![Field::required(name, of_example(value, levels)?)])
+            };
+            Some(Shape::Object(values.iter().filter_map(field).collect()))
+        }
+        Json::Bool(_) | Json::Number(_) => Some(Shape::Constants(vec![example.clone()])),
+    }
+}
+
 pub fn items(json: &Json) -> impl Iterator<Item = &Json> {
     json.as_array().into_iter().flatten()
 }
@@ -44,49 +109,70 @@ pub fn entries(json: &Json) -> impl Iterator<Item = (&String, &Json)> {
 impl Document {
     pub fn read(path: &Path) -> Result<Document, String> {
         let (bytes, file) = (contents(path)?, path.display());
-        let text = String::from_utf8_lossy(&bytes);
-        let root = serde_json::from_str(&text).or_else(|as_json| {
-            let is_json = text.trim_start().starts_with('{');
+        let text = text_of(&bytes);
+        let root: Result<Json, String> = serde_json::from_str(&text).or_else(|as_json| {
+            let is_json = text.trim_start().starts_with(['{', '/']);
             yaml::parse(&text)
                 .map(json)
                 .map_err(|it| if is_json { format!("not valid JSON: {as_json}") } else { it })
         });
-        let document = Document(root.map_err(|problem| format!("{file}: {problem}"))?);
-        if entries(&document.0["paths"]).next().is_none() {
+        let root = root.map_err(|problem| format!("{file}: {problem}"))?;
+        if entries(&root["paths"]).next().is_none() {
             return Err(format!("{file} has no `paths`; expected OpenAPI 2 or 3"));
         }
-        match document.broken_reference(&document.0) {
-            Some(it) => Err(format!(
-                "{file} refers to {it:?}, which is not in that file; bundle your files into one"
-            )),
-            None => Ok(document),
-        }
+        let broken_reference = Cell::default();
+        Ok(Document {
+            root,
+            broken_reference,
+        })
     }
 
     fn referred(&self, reference: &str) -> Option<&Json> {
         let pointer = percent_encoding::percent_decode_str(reference.strip_prefix('#')?);
-        self.0.pointer(&pointer.decode_utf8_lossy())
+        self.root.pointer(&pointer.decode_utf8_lossy())
     }
 
-    fn broken_reference<'a>(&self, json: &'a Json) -> Option<&'a str> {
-        let own = json["$ref"]
-            .as_str()
-            .filter(|it| self.referred(it).is_none());
-        let fields =
-            entries(json).filter(|it| !it.0.starts_with("example") && !it.0.starts_with("x-"));
-        let mut inner = items(json).chain(fields.map(|it| it.1));
-        own.or_else(|| inner.find_map(|it| self.broken_reference(it)))
+    pub fn take_broken_reference(&self) -> Option<String> {
+        self.broken_reference.take()
     }
 
     /// Follows references.
     pub fn resolved<'a>(&'a self, json: &'a Json) -> &'a Json {
         let chain = std::iter::successors(Some(json), |it| self.referred(it["$ref"].as_str()?));
-        chain.take(LEVELS_MAX).last().unwrap_or(json)
+        let last = chain.take(LEVELS_MAX).last().unwrap_or(json);
+        if let Some(reference) = last["$ref"].as_str() {
+            self.broken_reference.set(Some(reference.to_owned()));
+        }
+        last
     }
 
-    /// Leaves out the properties that only responses have.
-    pub fn of_request(&self, schema: &Json) -> Option<Shape> {
-        self.shapes("readOnly").of(schema)
+    /// The shape of a parameter or a body. Leaves out the properties that only responses have.
+    pub fn of_request(&self, owner: &Json) -> Option<Shape> {
+        let shape = self
+            .shapes("readOnly")
+            .of(owner.get("schema").unwrap_or(owner))?;
+        Some(self.with_example(owner, shape))
+    }
+
+    pub fn of_body(&self, media: &Json, is_json: bool) -> Option<Shape> {
+        let is_untyped = entries(&media["schema"]).all(|(name, _)| name == "description");
+        if is_json && is_untyped {
+            return Some(self.with_example(media, Shape::document()));
+        }
+        self.of_request(media)
+    }
+
+    fn with_example(&self, owner: &Json, shape: Shape) -> Shape {
+        let listed =
+            entries(&owner["examples"]).map(|(_, example)| &self.resolved(example)["value"]);
+        let mut examples = [&owner["example"], &owner["examples"][0]]
+            .into_iter()
+            .chain(listed);
+        let example = examples.find(|example| !example.is_null());
+        example
+            .or(owner.get("default"))
+            .into_iter()
+            .fold(shape, like)
     }
 
     pub fn of_response(&self, schema: &Json) -> Option<Shape> {
@@ -123,7 +209,7 @@ impl<'a> Shapes<'a> {
         self.enclosing.push(schema);
         let shape = self.combined(schema);
         self.enclosing.pop();
-        shape
+        shape.map(|shape| self.document.with_example(schema, shape))
     }
 
     fn combined(&mut self, schema: &'a Json) -> Option<Shape> {
@@ -140,7 +226,9 @@ impl<'a> Shapes<'a> {
             return if all.len() > 1 { Some(Shape::Either(all)) } else { all.pop() };
         }
         let mut groups = self.properties(schema);
-        for part in items(&schema["allOf"]) {
+        let says_more =
+            |part: &&Json| entries(part).any(|(name, value)| name != "type" || value != "object");
+        for part in items(&schema["allOf"]).filter(says_more) {
             match self.of(part)? {
                 Shape::Object(more) => groups.extend(more),
                 other if groups.is_empty() => return Some(other),
@@ -201,13 +289,18 @@ impl<'a> Shapes<'a> {
                 most: number("maximum").unwrap_or(i64::MAX),
             },
             ("boolean", _) => Shape::Boolean,
-            ("array", _) => Shape::List(self.of(&schema["items"])?.into()),
-            ("object", _) => match schema
-                .get("additionalProperties")
-                .filter(|it| **it != false)
-            {
-                Some(value) => Shape::map(self.of(value)?),
-                None => Shape::Object(Vec::new()),
+            ("array", _) => Shape::List {
+                item: self.of(&schema["items"])?.into(),
+                length_min: schema["minItems"]
+                    .as_u64()
+                    .unwrap_or(if schema["items"]["type"] == "number" { VECTOR_LENGTH } else { 1 })
+                    .clamp(1, LIST_LENGTH_MAX) as usize,
+            },
+            ("object", _) => match &schema["additionalProperties"] {
+                Json::Bool(false) => Shape::Object(Vec::new()),
+                values if entries(values).next().is_some() => Shape::map(self.of(values)?),
+                _ if schema.get("properties").is_some() => Shape::Object(Vec::new()),
+                _ => Shape::document(),
             },
             (_, "byte") => Shape::Base64,
             _ => {
