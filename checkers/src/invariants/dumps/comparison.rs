@@ -111,15 +111,17 @@ impl<'a> Comparison<'a> {
     /// between two nodes' dumps, so only those count that were repeated until the nodes agreed.
     fn after_either_outcome(&mut self, group: &'a Group) -> Option<Mismatch<'a>> {
         group.unknown()?;
-        let mut repeated = group.dumps.iter().filter(|dump| dump.is_retry);
-        let last = repeated.next_back()?;
-        for earlier in repeated.filter(|dump| dump.position == last.position) {
+        let repeated = Vec::from_iter(group.dumps.iter().filter(|dump| dump.is_retry));
+        for pair in repeated
+            .windows(2)
+            .filter(|pair| pair[0].round == pair[1].round)
+        {
             self.between_nodes += 1;
-            let dumps = [&earlier.reads, &last.reads];
+            let dumps = [&pair[0].reads, &pair[1].reads];
             if let Some(found) = self.first_in_dumps(group, dumps, Scope::Nodes) {
                 return Some(Mismatch {
-                    dumps: Some([earlier, last]),
-                    ..Mismatch::of_dump(REPLICAS_DIFFER, group, last, found)
+                    dumps: Some([pair[0], pair[1]]),
+                    ..Mismatch::of_dump(REPLICAS_DIFFER, group, pair[1], found)
                 });
             }
         }

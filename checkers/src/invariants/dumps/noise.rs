@@ -83,13 +83,14 @@ impl<'a> Noise<'a> {
         if difference.has_word_of(group) {
             return true;
         }
-        // A fraction that differs a little between instances is more likely a rounding error.
+        // A dump shows a lifetime by changing with time. Elsewhere, a fraction that differs a
+        // little is more likely a rounding error.
         let is_whole = difference
             .sides
             .into_iter()
             .flatten()
             .all(|side| !side.is_f64());
-        let may_be_time = is_whole
+        let may_be_time = is_whole && !self.recorded.is_read(name)
             || scope == Scope::OneNode
             || ["ttl", "expir"]
                 .iter()

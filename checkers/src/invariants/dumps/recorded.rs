@@ -34,6 +34,8 @@ pub(super) struct Dump {
     pub node: String,
     pub is_local: bool,
     pub is_retry: bool,
+    /// The number of its group's dumps so far that were no retries.
+    pub round: usize,
     /// Each read with a remembered value, and how it was sent.
     pub sent: Vec<(String, String)>,
     pub end: Moment,
@@ -45,6 +47,7 @@ pub(super) struct Group {
     pub operations: Vec<Operation>,
     pub dumps: Vec<Dump>,
     pub instances: Vec<Instance>,
+    rounds: usize,
     is_busy: bool,
     /// An operation has followed one of unknown outcome, so nothing later can be judged.
     is_closed: bool,
@@ -240,6 +243,7 @@ impl Recorded {
             node: op.node.as_deref().unwrap_or_default().to_owned(),
             is_local: !invocation.text.is_empty(),
             is_retry: invocation.text == RETRY,
+            round: 0,
             sent: invocation.sent,
             end: Moment::of(op),
         };
@@ -265,6 +269,8 @@ impl Recorded {
                 group.dumps.remove(early);
             }
             dump.position.operations = group.operations.len();
+            group.rounds += usize::from(!dump.is_retry);
+            dump.round = group.rounds;
             group.dumps.push(dump);
         }
         Ok(())

@@ -121,3 +121,16 @@ fn flags_fractions_and_the_order_of_writes_are_no_noise() {
         "unknown"
     );
 }
+
+#[test]
+fn an_unknown_outcome_may_change_between_two_rounds_of_final_dumps() {
+    let mut history = History::new(Json::Null, json!([]));
+    history.op(OpType::Ok, json!(0)).dump(json!(1));
+    history.op(OpType::Info, Json::Null);
+    for (state, how) in [(1, LOCAL), (1, RETRY), (2, LOCAL), (2, RETRY)] {
+        history.on("n1", how, json!(state));
+        history.on("n2", how, json!(state));
+    }
+    history.instances(6, &[json!(0), json!(0)], &[(1, json!(1)), (2, json!(2))]);
+    assert_eq!(history.verdict(), "valid");
+}
