@@ -228,6 +228,7 @@ impl Reference<'_> {
                 .recovery_deadline()
                 .max(self.setting.op_timeout()),
             clients: self.setting.concurrency,
+            is_same_build: self.setting.references.is_empty(),
             task,
         };
         // Only the runtime's own threads are in the clients' network namespace.

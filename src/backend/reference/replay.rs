@@ -42,6 +42,8 @@ pub(super) struct Replaying {
     /// For the start, and for each call.
     pub within: Duration,
     pub clients: usize,
+    /// An error of another build is a difference, and no bad luck.
+    pub is_same_build: bool,
 }
 
 struct OnGroup<'a> {
@@ -319,7 +321,10 @@ impl Caller<'_> {
 
     /// Whether the store has answered with an error, and neither hangs nor has crashed.
     fn goes_on_after(&self, failure: &Unanswered, began: Instant) -> bool {
-        failure.was_sent && began.elapsed() < self.of.within && !self.of.cluster.has_crashed()
+        self.of.is_same_build
+            && failure.was_sent
+            && began.elapsed() < self.of.within
+            && !self.of.cluster.has_crashed()
     }
 
     /// Takes all groups to their next dump, so that they share the pause before it.
