@@ -190,7 +190,12 @@ impl<'a> Fields<'a> {
                     self.0.entry(path.to_owned()).or_default().lists.push(times);
                 }
                 for (at, item) in items.iter().enumerate() {
-                    self.add(path, (group, item, expected.and_then(|list| list.get(at))));
+                    // The columns of a row share its path, and one may be a time among counts.
+                    let is_column = items.len() > 1 && !item.is_object() && !item.is_array();
+                    let expected = expected
+                        .and_then(|list| list.get(at))
+                        .filter(|_| !is_column);
+                    self.add(path, (group, item, expected));
                 }
             }
             _ if text_of(own).is_none() && !own.is_boolean() => {}

@@ -134,3 +134,10 @@ fn an_unknown_outcome_may_change_between_two_rounds_of_final_dumps() {
     history.instances(6, &[json!(0), json!(0)], &[(1, json!(1)), (2, json!(2))]);
     assert_eq!(history.verdict(), "valid");
 }
+
+#[test]
+fn a_time_among_the_columns_of_a_row_is_noise() {
+    let row = |at| json!({ "row": [100 + at, 200 + at, 5000] });
+    let later = json!({ "row": [123, 223, 5001] });
+    assert_eq!(verdict_with(|_| "PUT".to_owned(), row, later), "valid");
+}
