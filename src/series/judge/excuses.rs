@@ -2,6 +2,11 @@
 //!
 //! The evidence is a contrast run: the same plan without the fault that might be the excuse. If
 //! that run fails in the same way, it is weighed in its turn, and decides for both.
+//!
+//! A contrast run is a pass only if it has had the other faults that preceded the symptom, and has
+//! a verdict or at least half as many successful operations as the failed run. For a lost write or
+//! a wrong response, no crash or outage under promised faults may have kept its data from being
+//! read, and the time limit must have left it at least half of the failed run's crash states.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,10 @@
 //! Makes the plan of a contrast run: that of a failed run, without some of its faults.
+//!
+//! A removed fault leaves the milder one that it includes, with the same parameters:
+//! `strict-power:torn` becomes `power:torn`, and crash states remain crash states. A `disk` fault
+//! becomes a kill only if the node was restarted. `power:torn` becomes `power:clean` only if a
+//! known finding names the mode `torn`. A plan without `restart` keeps the post-recovery check, but
+//! not its restarts.
 
 use crate::faults::trigger::{Event, Trigger};
 use crate::plan::schedule::PlannedFault;

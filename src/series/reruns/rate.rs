@@ -3,6 +3,9 @@
 //! Real processes are nondeterministic, so one run proves little. After each run, Wald's test
 //! (*Sequential Tests of Statistical Hypotheses*, 1945) compares two hypotheses: the plan fails
 //! either [`OFTEN`] or [`SELDOM`].
+//!
+//! So four failures in a row accept a plan, and a pass in its first run rejects it. Each later pass
+//! takes about four more failures to make up for.
 
 use serde::{Deserialize, Serialize};
 

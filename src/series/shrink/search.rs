@@ -1,4 +1,7 @@
 //! The stages of shrinking: find a plan that fails reliably, make it small, and measure it.
+//!
+//! If a fault waited for a request or a file operation, the first candidate has only the operation
+//! that the fault hit, and the times of that plan are not shortened.
 
 use std::time::Instant;
 

@@ -4,6 +4,12 @@
 //! gives points for a kill, power cuts and errors, and each class of file gives points for damage.
 //! Each class of request gives points for the faults on requests. A later run repeats one phase in
 //! `rounds`, and tries several points of one class of faults.
+//!
+//! More writes follow a crash. After a failed operation, the node loses power if the store promises
+//! to survive that, and is killed otherwise. After damage, another node pauses, so that the damaged
+//! one is needed. A node whose crash states are tested is not also crashed just after each
+//! operation, because the states cover those moments. Shards divide the points among themselves,
+//! and repeat one only once earlier campaigns have tried all.
 
 mod phases;
 mod point;

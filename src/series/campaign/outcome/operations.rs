@@ -3,6 +3,9 @@
 //!
 //! `Failed::has_same_cause` compares two shrunk failures. Any other failure goes with a shrunk one
 //! that looks like it, or else with the others that differ in its field.
+//!
+//! All differences that need a power cut and pass with a kill make one finding, and so do those of
+//! the runs in which a file lacked a sync. Expected differences make one finding for each fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -6,6 +6,11 @@
 //!    the `ledger` decides in the same way.
 //!
 //! Faults that are not promised wait until each promised class and crash point has had a try.
+//!
+//! Each choice within a strategy goes to the alternative that has had the least CPU time, so a
+//! class hits a leader, a follower and each role before it hits any of them twice. A class that is
+//! not promised is dropped if its runs lack a verdict or only repeat a finding, and so is a setting
+//! that has caused a violation under a single fault.
 
 use std::time::Duration;
 
