@@ -1,4 +1,7 @@
 //! Decides what each reference instance gets, and how it differs from the others.
+//!
+//! Further instances differ on purpose in their pace, in the unrelated writes that come first, and
+//! in the node that gets the requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
