@@ -15,6 +15,7 @@ pub const TESTS: &[Test] = tests![
     one_grpc_call_to_etcd_fails,
     too_many_connections_are_named,
     a_relayed_link_looks_the_same_and_tls_is_named,
+    an_abandoned_handshake_gives_the_callee_no_connection,
     a_late_request_repeats_in_virtual_time,
     [nightly]
     a_lost_answer_shrinks_to_one_call,
@@ -211,6 +212,40 @@ fn a_relayed_link_looks_the_same_and_tls_is_named() -> Outcome {
     ];
     let ran = lab.run(&[&args[..], &["--network=corrupt=1%,duplicate=1%"]].concat());
     expect(&ran, 4, "the link carries TLS");
+    Ok(())
+}
+
+/// The server speaks first, and tells each caller how many connections it has accepted.
+const HANDSHAKES: &str = r#"import itertools, os, socket, subprocess, sys
+if sys.argv[1] == "listen":
+    listener = socket.create_server(("", 8000))
+    print("ready", flush=True)
+    for count in itertools.count(1):
+        with listener.accept()[0] as caller: caller.sendall(b"%d" % count)
+server = (os.environ["FAULTBENCH_ADDRESSES"].removeprefix("n1="), 8000)
+def accepted():
+    with socket.create_connection(server) as callee: return int(callee.recv(9))
+for fault in ["loss=100%:n1>clients", "delay=500ms:n1>clients"]:
+    before = accepted()
+    subprocess.run(["faultbench", "fault", "start", fault], check=True)
+    with socket.socket() as abandoned:
+        abandoned.settimeout(0.1)
+        completed = abandoned.connect_ex(server) == 0
+    if fault.startswith("delay"):
+        accepted()
+        completed += 1
+    subprocess.run(["faultbench", "fault", "end"], check=True)
+    assert accepted() == before + completed + 1, fault"#;
+
+fn an_abandoned_handshake_gives_the_callee_no_connection() -> Outcome {
+    let lab = lab(&["python3"])?;
+    let target = "nodes = 1\nport = 8000\n[[process]]\n\
+        command = ['python3', '{dir}/h.py', 'listen']\nready.log = 'ready'";
+    fs::write(lab.path("t.toml"), target).unwrap();
+    fs::write(lab.path("h.py"), HANDSHAKES).unwrap();
+    let run = "run t.toml --seed=1 --without=disk,clock -- python3 h.py call";
+    let ran = lab.faultbench(&Vec::from_iter(run.split(' ')));
+    expect(&ran, 0, "2 observed faults");
     Ok(())
 }
 

@@ -7,6 +7,9 @@
 //! Caller and callee see each other's true address and port. The relay sees the callee's address on
 //! both sides, with the connection's *slot* in place of a port. Only the front leg has the link's
 //! faults. The kernel for virtual time has no netfilter, so the switch does this by itself.
+//!
+//! The relay's last packet of a handshake waits for that of the caller. The callee therefore
+//! accepts no connection that the caller has given up before it was open.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -15,10 +18,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::link::{Links, Port};
-use super::packet::{Ends, is_opening, time_to_live};
+use super::packet::{Ends, Handshake, time_to_live};
 use super::wire::Wire;
 use crate::faults::link::Link;
 
@@ -57,6 +60,14 @@ struct Slot {
     callee: usize,
     /// Whether the callee has accepted. It is gone once the relay is done with the connection.
     is_accepted: Weak<AtomicBool>,
+    /// Present until the caller has completed or aborted its handshake.
+    half_open: Option<HalfOpen>,
+}
+
+struct HalfOpen {
+    /// The relay's frame that completes the handshake with the callee.
+    withheld: Option<Vec<u8>>,
+    aborted: oneshot::Sender<()>,
 }
 
 /// A connection whose first packet waits for the callee's decision. It holds the slot.
@@ -66,6 +77,8 @@ pub(super) struct Opening {
     pub port: u16,
     /// The relay's peer on both sides.
     pub peer: SocketAddrV4,
+    /// Gets a message if the caller aborts its handshake.
+    pub aborted: oneshot::Receiver<()>,
     is_accepted: Arc<AtomicBool>,
     frame: Vec<u8>,
     hub: Option<Wire>,
@@ -79,6 +92,31 @@ pub(super) enum Way {
     /// Straight to this port.
     To(usize),
     Nowhere,
+}
+
+/// A caller's frame that has gone to the relay.
+#[derive(Default)]
+pub(super) struct Taken {
+    /// The frame that the callee is to get now.
+    pub released: Option<Vec<u8>>,
+}
+
+impl Slot {
+    /// Follows the caller's handshake. Returns the withheld frame once that is complete.
+    fn follow(&mut self, packet: &[u8]) -> Option<Vec<u8>> {
+        match self
+            .half_open
+            .as_ref()
+            .and_then(|_| Handshake::of(packet))?
+        {
+            Handshake::Opens => None,
+            Handshake::Completes => self.half_open.take()?.withheld,
+            Handshake::Aborts => {
+                let _ = self.half_open.take()?.aborted.send(());
+                None
+            }
+        }
+    }
 }
 
 impl Opening {
@@ -127,17 +165,24 @@ impl Detour {
     }
 
     /// Rewrites a packet that the relay or a callee has sent.
-    pub fn depart(&self, from: usize, packet: &mut [u8]) -> Way {
+    pub fn depart(&mut self, from: usize, frame: &mut [u8], header_bytes: usize) -> Way {
+        let packet = frame.get_mut(header_bytes..).unwrap_or_default();
         let hub = self.links.index(Port::Hub);
         let Some(ends) = Ends::of(packet) else {
             return Way::From(from);
         };
         if from == hub && *ends.from.ip() == ADDRESS {
-            let Some(slot) = self.slots.get(&ends.to.port()) else {
+            let Some(slot) = self.slots.get_mut(&ends.to.port()) else {
                 return Way::Nowhere;
             };
             if ends.from == BACK {
                 slot.ends.write(packet);
+                if let Some(half_open) = &mut slot.half_open
+                    && Handshake::of(packet) == Some(Handshake::Completes)
+                {
+                    half_open.withheld = Some(frame.to_vec());
+                    return Way::Nowhere;
+                }
                 return Way::To(slot.callee);
             }
             slot.ends.reversed().write(packet);
@@ -154,28 +199,26 @@ impl Detour {
         Way::To(hub)
     }
 
-    /// Takes a caller's frame at the end of its link. Returns false if it is not for the relay.
-    pub fn arrive(&mut self, link: usize, frame: &[u8], hub: &Wire) -> bool {
+    /// Takes a caller's frame at the end of its link. `None` if it is not for the relay.
+    pub fn arrive(&mut self, link: usize, frame: &[u8], hub: &Wire) -> Option<Taken> {
         let packet = &frame[hub.header_bytes..];
-        let Some(ends) = self.relayed.get(&link).and_then(|_| Ends::of(packet)) else {
-            return false;
-        };
+        let ends = self.relayed.get(&link).and_then(|_| Ends::of(packet))?;
         let number = self.numbers.get(&ends).copied();
-        match (
-            number,
-            number.and_then(|it| self.slots[&it].is_accepted.upgrade()),
-        ) {
-            (_, None) if is_opening(packet) => return self.open(link, ends, frame, hub).is_some(),
-            (None, _) => return false,
-            (_, Some(is_accepted)) if !is_accepted.load(Ordering::Acquire) => {}
-            (Some(number), _) => {
+        let is_accepted = number.and_then(|number| self.slots[&number].is_accepted.upgrade());
+        match is_accepted {
+            None if Handshake::of(packet) == Some(Handshake::Opens) => {
+                self.open(link, ends, frame, hub).map(|()| Taken::default())
+            }
+            Some(is_accepted) if !is_accepted.load(Ordering::Acquire) => Some(Taken::default()),
+            _ => {
+                let from = SocketAddrV4::new(*ends.to.ip(), number?);
+                let released = self.slots.get_mut(&from.port())?.follow(packet);
                 let mut frame = frame.to_vec();
-                let from = SocketAddrV4::new(*ends.to.ip(), number);
                 Ends { from, to: FRONT }.write(&mut frame[hub.header_bytes..]);
                 let _ = nix::unistd::write(&hub.fd, &frame);
+                Some(Taken { released })
             }
         }
-        true
     }
 
     fn open(&mut self, link: usize, ends: Ends, frame: &[u8], hub: &Wire) -> Option<()> {
@@ -195,7 +238,9 @@ impl Detour {
             .map(|it| it + 1)
             .find(is_free)?;
         let fd: OwnedFd = hub.fd.try_clone().ok()?;
+        let (sender, aborted) = oneshot::channel();
         let opening = Opening {
+            aborted,
             link: self.relayed[&link],
             port: ends.to.port(),
             peer: SocketAddrV4::new(*ends.to.ip(), number),
@@ -214,6 +259,10 @@ impl Detour {
             ends,
             callee: self.links.ends(link).1,
             is_accepted: Arc::downgrade(&opening.is_accepted),
+            half_open: Some(HalfOpen {
+                withheld: None,
+                aborted: sender,
+            }),
         };
         self.openings.send(opening).ok()?;
         if let Some(earlier) = self.slots.insert(number, slot) {

@@ -173,16 +173,16 @@ impl Switch {
                 Err(_) => return Turn::Gone,
             };
             self.apply_updates();
-            let packet = frame
-                .get_mut(self.wires[from].header_bytes..)
-                .unwrap_or_default();
+            let header_bytes = self.wires[from].header_bytes;
+            let packet = frame.get_mut(header_bytes..).unwrap_or_default();
             if let Some(localhost) = &mut self.localhost
                 && !localhost.depart(from, packet)
             {
                 let _ = write(&self.wires[from].fd, frame);
                 continue;
             }
-            let from = match self.detour.as_ref().map(|it| it.depart(from, packet)) {
+            let detour = self.detour.as_mut();
+            let from = match detour.map(|detour| detour.depart(from, frame, header_bytes)) {
                 None => from,
                 Some(Way::From(port)) => port,
                 Some(Way::To(port)) => {
@@ -192,6 +192,7 @@ impl Switch {
                 }
                 Some(Way::Nowhere) => continue,
             };
+            let packet = frame.get(header_bytes..).unwrap_or_default();
             match self.links.destination(from, packet) {
                 Ok(to) => {
                     self.record(from, Direction::Sent, packet);
@@ -257,11 +258,12 @@ impl Switch {
         let (_, to) = self.links.ends(link);
         let packet = &frame[self.wires[to].header_bytes..];
         let hub = &self.wires[self.links.nodes()];
-        if self
-            .detour
-            .as_mut()
-            .is_some_and(|it| it.arrive(link, frame, hub))
-        {
+        let detour = self.detour.as_mut();
+        if let Some(taken) = detour.and_then(|detour| detour.arrive(link, frame, hub)) {
+            if let Some(released) = taken.released {
+                // TCP makes up for a loss.
+                let _ = self.write_to(to, &released);
+            }
             return self.record(to, Direction::Received, packet);
         }
         if self.write_to(to, frame).is_err() {

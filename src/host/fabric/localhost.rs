@@ -24,7 +24,7 @@ use nix::sys::socket::SockProtocol;
 
 use super::link::{Links, Port};
 use super::netlink::{self, Batch};
-use super::packet::{Ends, Protocol, destination, is_opening};
+use super::packet::{Ends, Handshake, Protocol, destination};
 use super::{Fabric, Namespace};
 use crate::topology::node::NodeId;
 
@@ -158,7 +158,7 @@ impl Localhost {
         }
         let known = self.flows.get(&key).filter(|flow| flow.ends == ends);
         let peer = match (known, protocol) {
-            _ if is_opening(packet) => self.open(key, ends),
+            _ if Handshake::of(packet) == Some(Handshake::Opens) => self.open(key, ends),
             (Some(flow), _) => flow.peer,
             (None, Protocol::Udp) => self.open(key, ends),
             (None, Protocol::Tcp) => from,
@@ -236,7 +236,7 @@ impl Localhost {
         let key = FlowKey::of(to, protocol, ends.reversed());
         let known = self.flows.get(&key).filter(|flow| flow.peer == peer);
         match (known, protocol) {
-            _ if is_opening(packet) => self.accept(key, peer, ends),
+            _ if Handshake::of(packet) == Some(Handshake::Opens) => self.accept(key, peer, ends),
             (Some(flow), _) => Some(flow.ends.reversed()),
             (None, Protocol::Udp) => self.accept(key, peer, ends),
             (None, Protocol::Tcp) => None,

@@ -174,13 +174,27 @@ pub(super) fn time_to_live(packet: &[u8]) -> Option<u8> {
     packet.get(8).copied()
 }
 
-/// Whether this is the undamaged first segment of a TCP connection.
-pub(super) fn is_opening(packet: &[u8]) -> bool {
-    let is_syn =
-        |it: &Segment| it.protocol == TCP && packet[it.header + 13] & (SYN | ACK | RST) == SYN;
-    Segment::of(packet)
-        .filter(is_syn)
-        .is_some_and(|it| transport_checksum(packet, &it) == [0, 0])
+/// What a TCP segment does to a handshake.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Handshake {
+    Opens,
+    /// Any later segment of the caller does so, in case the first one is lost.
+    Completes,
+    Aborts,
+}
+
+impl Handshake {
+    /// `None` for a damaged segment, and for the callee's part.
+    pub fn of(packet: &[u8]) -> Option<Handshake> {
+        let segment = Segment::of(packet).filter(|segment| segment.protocol == TCP)?;
+        let step = match packet[segment.header + 13] & (SYN | ACK | RST) {
+            SYN => Handshake::Opens,
+            ACK => Handshake::Completes,
+            flags if flags & RST != 0 => Handshake::Aborts,
+            _ => return None,
+        };
+        (transport_checksum(packet, &segment) == [0, 0]).then_some(step)
+    }
 }
 
 /// The RST packets that abort a connection at both ends.

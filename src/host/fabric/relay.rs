@@ -164,18 +164,22 @@ async fn connect(
     socket.bind(BACK.into())?;
     let back = socket.connect(opening.peer.into()).await;
     opening.answer(back.is_ok());
-    let sockets = Sockets {
-        back: back?,
-        front: timeout(HANDSHAKE_MAX, front)
-            .await?
-            .map_err(io::Error::other)?,
+    let back = back?;
+    let front = tokio::select! {
+        biased;
+        front = timeout(HANDSHAKE_MAX, front) => front.ok().and_then(Result::ok),
+        Ok(()) = &mut opening.aborted => None,
+    };
+    let Some(front) = front else {
+        flow::reset(back);
+        return Ok(());
     };
     let tap = Tap {
         wires: tripwires,
         link: opening.link,
         port: opening.port,
     };
-    carry(sockets, tap).await;
+    carry(Sockets { front, back }, tap).await;
     Ok(())
 }
 

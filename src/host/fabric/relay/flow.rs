@@ -4,7 +4,9 @@ use std::io::ErrorKind::WouldBlock;
 use std::os::fd::AsRawFd;
 
 use bytes::{Buf, BytesMut};
+use futures_util::FutureExt;
 use nix::sys::socket::{Shutdown, setsockopt, shutdown, sockopt};
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 /// No more is read until these are written, so a slow receiver slows its sender.
@@ -27,6 +29,7 @@ pub struct Flow {
     pub held: BytesMut,
     pub output: BytesMut,
     state: State,
+    is_receiver_gone: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -79,7 +82,7 @@ impl Flow {
                 Err(error) if error.kind() == WouldBlock => {}
                 Err(_) => {
                     self.output.clear();
-                    self.state = State::Done;
+                    (self.state, self.is_receiver_gone) = (State::Done, true);
                     return false;
                 }
             }
@@ -92,6 +95,11 @@ impl Flow {
         if !self.is_open() {
             self.release();
         }
+        if self.state == State::Broken {
+            // A reset does not wait for a slow receiver.
+            self.flush(to).now_or_never();
+            return false;
+        }
         self.flush(to).await;
         match self.state {
             State::Open => self.read(from).await,
@@ -99,8 +107,7 @@ impl Flow {
                 close(to);
                 self.state = State::Done;
             }
-            State::Broken => return false,
-            State::Done => {}
+            State::Broken | State::Done => {}
         }
         true
     }
@@ -120,11 +127,22 @@ impl Sockets {
         }
         // A stream without pauses must not keep the thread to itself.
         tokio::task::coop::consume_budget().await;
+        // No read finds the caller's reset after its close, or while the callee takes nothing.
+        let is_caller_gone = down.is_receiver_gone;
+        let reset_by_caller = async {
+            if !is_caller_gone {
+                let _ = self.front.ready(Interest::ERROR).await;
+            }
+        };
         let is_intact = tokio::select! {
             biased;
             it = down.step(&self.back, &self.front), if down.state != State::Done => it,
             it = up.step(&self.front, &self.back), if up.state != State::Done => it,
             () = elsewhere => true,
+            () = reset_by_caller => {
+                up.state = State::Broken;
+                true
+            }
         };
         if is_intact {
             return Some(self);

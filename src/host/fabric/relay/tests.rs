@@ -226,6 +226,25 @@ async fn a_receiver_that_does_not_read_stops_the_sender() {
     }
 }
 
+#[tokio::test]
+async fn a_reset_reaches_a_callee_that_does_not_read() {
+    for has_closed in [false, true] {
+        let ([mut caller, mut callee], _wires) = relayed().await;
+        if has_closed {
+            caller.shutdown().await.unwrap();
+            assert_eq!(rest(&mut callee).await, "");
+        } else {
+            let mebibyte = vec![0; 1 << 20];
+            let patience = Duration::from_millis(200);
+            while timeout(patience, caller.write_all(&mebibyte)).await.is_ok() {}
+        }
+        flow::reset(caller);
+        let failed = callee.ready(tokio::io::Interest::ERROR);
+        let failed = timeout(Duration::from_secs(60), failed).await;
+        assert!(failed.unwrap().unwrap().is_error());
+    }
+}
+
 #[derive(Debug, Clone)]
 struct Body {
     header: String,
