@@ -17,14 +17,21 @@ const INITIAL_WINDOW_SIZE: u16 = 4;
 const MAX_FRAME_SIZE: u16 = 5;
 const SETTING_BYTES: usize = 6;
 
+/// What a peer has sent, for which the other peer owes an acknowledgement of settings.
+enum Unacknowledged {
+    /// They take effect when their sender gets the acknowledgement.
+    Settings(Bytes),
+    /// It has gone on as empty settings.
+    Ping(Bytes),
+}
+
 /// The relay's dealings with one peer.
 #[derive(Default)]
 struct End {
     reader: Reader,
     writer: Writer,
     windows: Windows,
-    /// Its settings take effect when it gets the other peer's acknowledgement.
-    unacknowledged: VecDeque<Bytes>,
+    unacknowledged: VecDeque<Unacknowledged>,
     streams_max: Option<u32>,
     /// The highest stream id so far.
     last_id: u32,
@@ -193,9 +200,15 @@ impl Connection {
                 self.advance_all();
             }
             frame::SETTINGS if frame.flags & frame::ACK == 0 => self.announce(from, &frame.payload),
-            frame::SETTINGS => {
-                self.forward(from, frame);
-                self.apply_settings(from.other());
+            frame::SETTINGS => self.acknowledge(from, frame),
+            // A gRPC server ends a connection that has pings but no call. Empty settings also show
+            // whether it is alive.
+            frame::PING
+                if from == Caller && frame.flags & frame::ACK == 0 && self.hides_calls() =>
+            {
+                let ping = Unacknowledged::Ping(frame.payload.clone());
+                self.ends[Caller].unacknowledged.push_back(ping);
+                self.ends[Callee].writer.frame(frame::SETTINGS, 0, 0, &[]);
             }
             // No id is higher at the caller than at the callee. So the same frame never tells the
             // caller that it may safely repeat a request which the callee has taken.
@@ -213,6 +226,12 @@ impl Connection {
         Ok(())
     }
 
+    /// Whether the caller has an open stream, while the callee has none.
+    fn hides_calls(&self) -> bool {
+        let mut streams = self.streams.values();
+        self.callers_ids.is_empty() && streams.any(|watched| !watched.stream.is_closed(Caller))
+    }
+
     fn forward(&mut self, from: Peer, frame: &Frame) {
         self.ends[from.other()]
             .writer
@@ -220,7 +239,8 @@ impl Connection {
     }
 
     fn announce(&mut self, from: Peer, payload: &Bytes) {
-        self.ends[from].unacknowledged.push_back(payload.clone());
+        let announced = Unacknowledged::Settings(payload.clone());
+        self.ends[from].unacknowledged.push_back(announced);
         let End { reader, writer, .. } = &mut self.ends[from.other()];
         for (_, bytes) in settings(payload).filter(|it| it.0 == MAX_FRAME_SIZE) {
             reader.payload_bytes_max = reader.payload_bytes_max.max(bytes as usize);
@@ -234,9 +254,17 @@ impl Connection {
         writer.output.extend_from_slice(&waiting);
     }
 
-    fn apply_settings(&mut self, of: Peer) {
-        let end = &mut self.ends[of];
-        for (name, value) in settings(&end.unacknowledged.pop_front().unwrap_or_default()) {
+    fn acknowledge(&mut self, from: Peer, frame: &Frame) {
+        let end = &mut self.ends[from.other()];
+        let payload = match end.unacknowledged.pop_front() {
+            Some(Unacknowledged::Ping(payload)) => {
+                return end.writer.frame(frame::PING, frame::ACK, 0, &payload);
+            }
+            Some(Unacknowledged::Settings(payload)) => payload,
+            None => Bytes::new(),
+        };
+        end.writer.frame(frame.kind, frame.flags, 0, &frame.payload);
+        for (name, value) in settings(&payload) {
             match name {
                 INITIAL_WINDOW_SIZE => end.windows.initial = value.into(),
                 MAX_CONCURRENT_STREAMS => end.streams_max = Some(value),

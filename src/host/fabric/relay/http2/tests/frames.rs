@@ -9,7 +9,6 @@ use super::super::frame::*;
 use super::super::stream::Peer::{self, Callee, Caller};
 use crate::faults::request_fault::RequestFault;
 
-const PING: u8 = 6;
 /// `POST /`, from the static table.
 const POST: &[u8] = &[0x83, 0x84];
 
@@ -86,6 +85,30 @@ async fn a_goaway_refuses_just_the_requests_that_the_callee_has_not_taken() {
         got(it, Caller),
         [(GOAWAY, 0, 0), (RST_STREAM, 5, 7), (HEADERS, 1, b'0')]
     );
+}
+
+#[tokio::test]
+async fn a_callee_gets_no_ping_for_a_call_that_it_does_not_have() {
+    for event in ["before POST:*", "after POST:*"] {
+        let tap = tap();
+        let _armed = arm(&tap.wires, RequestFault::Late, event, 1);
+        let greeting = [0, 0, 0, SETTINGS, 0, 0, 0, 0, 0];
+        let connection = &mut begun(Connection::new(tap, &greeting).unwrap());
+        let head = (HEADERS, END_HEADERS | END_STREAM, 1);
+        send(connection, Caller, (SETTINGS, 0, 0), &[]);
+        send(connection, Caller, head, POST);
+        if got(connection, Callee).contains(&(HEADERS, 1, b'/')) {
+            send(connection, Callee, head, &[0x88]);
+        }
+        send(connection, Caller, (PING, 0, 0), &[8; 8]);
+        assert_eq!(got(connection, Callee), [(SETTINGS, 0, 0)], "{event}");
+        // The ping's answer still depends on the callee.
+        for answer in [(SETTINGS, 0, 0), (PING, 0, 8)] {
+            assert_eq!(got(connection, Caller), [], "{event}");
+            send(connection, Callee, (SETTINGS, ACK, 0), &[]);
+            assert_eq!(got(connection, Caller), [answer], "{event}");
+        }
+    }
 }
 
 proptest! {
