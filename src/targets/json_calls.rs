@@ -11,6 +11,9 @@ use super::json;
 use super::outcomes::{declined, declined_by_condition};
 use crate::text::shell::excerpt;
 
+/// From here on, a double may be another integer that was rounded.
+const EXACT_BELOW: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+
 /// The JSON pointers within each row of a result. Without them, a scan's row is `[key, value]`.
 #[derive(Debug, Clone, Default)]
 pub struct Rows {
@@ -82,12 +85,10 @@ pub fn outcome(call: &Call, pointers: &Rows, result: Option<&Json>) -> Result<Ou
                 .iter()
                 .map(|it| it.pointer(pointers.value.as_ref()?).map(unquoted));
             let expected = "a list of rows, each with a value at `row-value`";
-            with_result(
-                call,
-                Some(&values.collect::<Option<_>>().ok_or(NoResult { expected })?),
-            )
+            let values = values.collect::<Option<_>>().ok_or(NoResult { expected })?;
+            with_numbers(call, Some(values))
         }
-        (None, _) => with_result(call, result.map(unquoted).as_ref()),
+        (None, _) => with_numbers(call, result.map(unquoted)),
     }
 }
 
@@ -123,6 +124,12 @@ pub fn missing(call: &Call) -> Result<Outcome, NoResult> {
     with_result(call, Some(&Json::Null))
 }
 
+/// A result that does not fit as it is may have its whole numbers in another form.
+fn with_numbers(call: &Call, result: Option<Json>) -> Result<Outcome, NoResult> {
+    with_result(call, result.as_ref())
+        .or_else(|_| with_result(call, result.as_ref().map(with_integers).as_ref()))
+}
+
 fn with_result(call: &Call, result: Option<&Json>) -> Result<Outcome, NoResult> {
     let value = result.and_then(json::value);
     match value.map_or(Err("JSON"), |value| call.returned(Some(&value))) {
@@ -136,7 +143,7 @@ fn with_result(call: &Call, result: Option<&Json>) -> Result<Outcome, NoResult> 
 
 /// Null, false, 0 and anything empty are unset.
 pub fn is_set(field: &Json) -> bool {
-    let text = unquoted(field).to_string();
+    let text = with_integers(field).to_string();
     !["null", "false", "0", "\"\"", "[]", "{}"].contains(&&*text)
 }
 
@@ -144,6 +151,28 @@ pub fn is_set(field: &Json) -> bool {
 fn unquoted(found: &Json) -> Json {
     let number = found.as_str().and_then(|text| text.parse::<i64>().ok());
     number.map_or_else(|| found.clone(), Json::from)
+}
+
+/// The integer that a real number is, unless rounding may have made it one.
+pub(crate) fn whole(number: f64) -> Option<i64> {
+    (number.fract() == 0.0 && number.abs() < EXACT_BELOW).then_some(number as i64)
+}
+
+/// Has 7 for "7" and 7.0 at any depth. An integer that is too large for a history becomes text.
+fn with_integers(found: &Json) -> Json {
+    match found {
+        Json::Array(items) => items.iter().map(with_integers).collect(),
+        Json::Object(fields) => {
+            let field = |(name, value): (&String, _)| (name.clone(), with_integers(value));
+            fields.iter().map(field).collect()
+        }
+        Json::Number(number) if number.is_f64() => {
+            let integer = number.as_f64().and_then(whole);
+            integer.map_or_else(|| found.clone(), Json::from)
+        }
+        Json::Number(number) if !number.is_i64() => number.to_string().into(),
+        _ => unquoted(found),
+    }
 }
 
 #[cfg(test)]
@@ -164,6 +193,30 @@ mod tests {
         .into();
         let found = ["key", "value", "ttl", "ttl-ms"].map(|it| argument(&call, it));
         assert_eq!(json!(found), json!(["kv-a", value.text(), 2, 2000]));
+    }
+
+    #[test]
+    fn a_whole_number_may_have_any_exact_form() {
+        let read = Call::Read { key: 1 };
+        for (call, result, expected) in [
+            (&read, "13.0", Some(json!(13))),
+            (&read, "-1.3e1", Some(json!(-13))),
+            (&read, "13.5", None),
+            (&read, "9007199254740993.0", None),
+            (&read, "18446744073709551615", None),
+            (&Call::ReadSet, r#"[1.0, "2", 3]"#, Some(json!([1, 2, 3]))),
+            (&Call::ReadSet, "[1.0, 2.5]", None),
+            (
+                &Call::Generate,
+                "18446744073709551615",
+                Some(json!("18446744073709551615")),
+            ),
+        ] {
+            let found = outcome(call, &Rows::default(), Some(&result.parse().unwrap()));
+            let expected = expected.map(|value| Outcome::Ok(json::value(&value)));
+            assert_eq!(found.ok(), expected, "{result}");
+        }
+        assert!(!is_set(&json!(0.0)) && is_set(&json!(0.5)));
     }
 
     #[test]
