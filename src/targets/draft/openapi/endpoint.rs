@@ -7,6 +7,9 @@ use crate::targets::draft::guesses;
 use crate::targets::draft::shapes::{Field, Shape};
 use crate::targets::http_kv::LOCATION;
 
+/// OpenAPI says that a parameter with one of these names is ignored.
+const OWN_HEADERS: [&str; 3] = ["accept", "content-type", "authorization"];
+
 pub struct Endpoint<'a> {
     pub method: &'static str,
     pub id: Option<&'a str>,
@@ -72,6 +75,22 @@ fn content(body: &Json) -> Option<(&Json, bool)> {
     let any = json.or(entries(&body["content"]).next());
     any.map(|(_, media)| (media, json.is_some()))
         .or(body.get("schema").map(|_| (body, true)))
+}
+
+/// Whether a request is incomplete without this parameter, which a grammar cannot send.
+fn is_beyond_grammars(parameter: &Json) -> bool {
+    let name = parameter["name"].as_str().unwrap_or_default();
+    parameter["required"] == true
+        && match parameter["in"].as_str() {
+            Some("header") => !OWN_HEADERS.contains(&&*name.to_lowercase()),
+            place => matches!(place, Some("formData" | "cookie")),
+        }
+}
+
+/// Whether a Swagger operation with these media types takes JSON.
+fn consumes_json(types: &Json) -> bool {
+    let mut types = items(types).filter_map(Json::as_str).peekable();
+    types.peek().is_none() || types.any(|name| name.contains("json") || name.contains('*'))
 }
 
 /// By default, the fields of an object are parameters of their own.
@@ -160,17 +179,18 @@ impl<'a> Endpoint<'a> {
                 .next()
                 .unwrap_or(document.resolved(&own["requestBody"])),
         );
-        let is_json = body.is_none_or(|(_, is_json)| is_json);
+        let consumes = own.get("consumes").unwrap_or(&document.root["consumes"]);
+        let is_json = body.is_none_or(|(_, is_json)| is_json && consumes_json(consumes));
         let body = body.and_then(|(media, _)| document.of_body(media, is_json));
         let in_path = within("path").filter_map(field).collect();
         let in_query = within("query")
             .filter_map(|one| Some(in_query(field(one)?, one)))
             .flatten()
             .collect();
-        let needs_header = within("header").any(|header| header["required"] == true);
+        let needs_more = parameters.iter().copied().any(is_beyond_grammars);
         let obstacle = match document.take_broken_reference() {
             Some(reference) => Some(super::lacks(&reference)),
-            None if needs_header || !is_json && matches!(body, Some(Shape::Object(_))) => {
+            None if needs_more || !is_json && matches!(body, Some(Shape::Object(_))) => {
                 Some("these need a form or a header".to_owned())
             }
             None => path
