@@ -2,10 +2,12 @@
 
 mod channel;
 pub(super) mod messages;
+mod metadata;
 mod reflection;
 mod requests;
 mod route;
 pub(super) mod schema;
+mod shown;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,13 +15,11 @@ use std::sync::{Arc, OnceLock};
 
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
-use hyper::header::HeaderName;
 
 use super::Target;
 use super::description::ClientKind;
 use super::description::grpc::{GrpcApi, GrpcOp};
 use super::description::http::REQUESTS;
-use super::http_kv::in_url;
 use super::location::ClientLocation;
 use super::outcomes::{declined, unsupported};
 use super::reading::function_of;
@@ -30,6 +30,7 @@ use super::template::Template;
 use crate::runner::client::Client;
 use crate::topology::node::NodeId;
 use channel::Channel;
+use metadata::Metadata;
 use route::Route;
 use schema::Schema;
 
@@ -43,7 +44,7 @@ pub(super) struct GrpcClient {
     is_own_node: bool,
     /// In these, only the placeholders of a call remain.
     ops: BTreeMap<String, GrpcOp>,
-    metadata: Vec<(HeaderName, Template)>,
+    metadata: Vec<Metadata>,
     routes: BTreeMap<&'static str, Route>,
     session: Session,
 }
@@ -54,6 +55,9 @@ impl Target {
         let ClientKind::Grpc(api) = &self.description.client else {
             return Ok(());
         };
+        for (name, value) in &api.metadata {
+            Metadata::new(name, value.clone())?;
+        }
         if !api.proto.is_empty() && self.grpc_schema.get().is_none() {
             let path = |it: &PathBuf| {
                 self.description
@@ -98,12 +102,8 @@ impl GrpcClient {
         for body in ops.values_mut().flat_map(|op| &mut op.body) {
             *body = render(body).into();
         }
-        let metadata = api.metadata.iter().map(|(name, value)| {
-            Ok((
-                name.parse().map_err(|_| wrong_metadata(name))?,
-                render(value).into(),
-            ))
-        });
+        let metadata = api.metadata.iter();
+        let metadata = metadata.map(|(name, value)| Metadata::new(name, render(value).into()));
         let node = location.node_of(server);
         Ok(GrpcClient {
             is_own_node: node == Some(location.node),
@@ -131,12 +131,10 @@ impl GrpcClient {
             }
             (None, _) => return Ok(unsupported(call)),
         };
-        for (name, template) in &self.metadata {
-            let value = template
-                .render(|name| Some(in_url(&self.session.argument(call, name)?)))
-                .parse();
-            let value = value.map_err(|_| NoResponse::Invalid(wrong_metadata(name.as_str())))?;
-            self.channel.metadata.insert(name, value);
+        for metadata in &self.metadata {
+            let value = metadata.value(|name| self.session.argument(call, name));
+            let value = value.map_err(NoResponse::Invalid)?;
+            self.channel.metadata.insert(&metadata.name, value);
         }
         let schema = match self.schema.get() {
             Some(schema) => schema,
@@ -161,10 +159,6 @@ impl GrpcClient {
         let response = response.await?;
         Ok(self.session.outcome(call, response))
     }
-}
-
-fn wrong_metadata(name: &str) -> String {
-    format!("`metadata.{name}` in [client.grpc] is not valid; expected an HTTP header")
 }
 
 impl Client for GrpcClient {

@@ -29,15 +29,15 @@ use response::{Ending, Response};
 const HTTP_IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
 
 /// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A
-/// library or a proxy can give any other code to a call that took effect.
-pub(crate) const GRPC_REJECTED: [StatusCode; 9] = [
+/// library or a proxy can give any other code to a call that took effect, as tonic does with
+/// `OUT_OF_RANGE` if the response is too large.
+pub(crate) const GRPC_REJECTED: [StatusCode; 8] = [
     StatusCode::InvalidArgument,
     StatusCode::NotFound,
     StatusCode::AlreadyExists,
     StatusCode::PermissionDenied,
     StatusCode::FailedPrecondition,
     StatusCode::Aborted,
-    StatusCode::OutOfRange,
     StatusCode::Unimplemented,
     StatusCode::Unauthenticated,
 ];

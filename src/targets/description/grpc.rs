@@ -85,6 +85,18 @@ impl StatusCode {
         Some(StatusCode::deserialize(position).unwrap_or(StatusCode::Unknown))
     }
 
+    /// What gRPC's clients make of an HTTP response without a gRPC status.
+    pub(crate) fn of_http(status: u16) -> StatusCode {
+        match status {
+            400 => StatusCode::Internal,
+            401 => StatusCode::Unauthenticated,
+            403 => StatusCode::PermissionDenied,
+            404 => StatusCode::Unimplemented,
+            429 | 502..=504 => StatusCode::Unavailable,
+            _ => StatusCode::Unknown,
+        }
+    }
+
     pub fn number(self) -> u32 {
         self as u32 + 1
     }

@@ -117,7 +117,7 @@ impl Shapes {
             Type::List(item) => Shape::list(self.of(item)?),
             Type::Map(value) => Shape::map(self.of(value)?),
             Type::Message(it) => self.of_message(it)?,
-            Type::Special => return None,
+            Type::Special(_) => return None,
         })
     }
 
@@ -145,9 +145,17 @@ impl Shapes {
         // In proto2, even the key is usually marked as optional.
         let is_optional = field.parent_file().syntax() == Syntax::Proto3
             && field.field_descriptor_proto().proto3_optional();
+        let has_flags_as_keys =
+            field.is_map() && field.kind().as_message()?.map_entry_key_field().kind() == Kind::Bool;
+        let shape = match Type::of_field(field) {
+            Type::Map(value) if has_flags_as_keys => {
+                Shape::Object(vec![vec![Field::required("true", self.of(&value)?)]])
+            }
+            other => self.of(&other)?,
+        };
         Some(Field {
             name: field.name().to_owned(),
-            shape: self.of(&Type::of_field(field))?,
+            shape,
             is_required: field
                 .is_required()
                 .then_some(true)

@@ -30,6 +30,7 @@ message Write {
   optional Mode mode = 6;
   uint32 ttl_ms = 7;
   string callback_url = 8;
+  map<bool, string> values = 9;
 }
 message Range { string start_key = 1; string end_key = 2; uint32 limit = 3; string bucket = 4; }
 message Start { string start = 1; }
@@ -92,7 +93,7 @@ fn services_become_requests_that_fit_them() {
     assert!(requests.iter().all(|request| !request.contains("mode")));
     for request in requests {
         let (method, body) = request.split_once(' ').unwrap();
-        messages::encode(&schema.method(method).unwrap(), body).unwrap();
+        messages::encode(&schema.method(method).unwrap(), body, &[]).unwrap();
         assert!(
             body.contains("\"g00") && !body.contains("ttl_") && !body.contains("_url"),
             "{body}"
@@ -158,6 +159,41 @@ paths:
             .any(|request| request.ends_with(r#"?form=long {"size": 3}"#))
     );
     assert!(grammar.settle_ms.is_some());
+}
+
+#[test]
+fn an_operation_is_off_if_it_needs_what_a_grammar_cannot_send() {
+    let object = "{ in: body, schema: { properties: { value: {} } } }";
+    for (operation, is_on) in [
+        (
+            "parameters: [{ in: formData, name: text, required: true }]",
+            false,
+        ),
+        (
+            "parameters: [{ in: cookie, name: visit, required: true }]",
+            false,
+        ),
+        (
+            "parameters: [{ in: header, name: Tenant, required: true }]",
+            false,
+        ),
+        (
+            "parameters: [{ in: header, name: Accept, required: true }]",
+            true,
+        ),
+        (
+            &format!("consumes: [text/xml], parameters: [{object}]"),
+            false,
+        ),
+        (&format!("consumes: ['*/*'], parameters: [{object}]"), true),
+    ] {
+        let file =
+            format!("paths: {{ '/pages/{{title}}': {{ get: {{}}, put: {{ {operation} }} }} }}");
+        let (_dir, [file]) = saved("a.yaml", &file);
+        let text = of_openapi(&file).unwrap().text("api");
+        assert!(text.contains("PUT /pages/"), "{text}");
+        assert_eq!(text.contains("need a form or a header"), !is_on, "{text}");
+    }
 }
 
 fn name() -> impl Strategy<Value = String> {

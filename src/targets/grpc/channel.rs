@@ -35,6 +35,8 @@ pub struct Channel {
 pub struct Status {
     pub code: StatusCode,
     pub message: String,
+    /// It stands for an HTTP status, which a proxy may have given.
+    is_inferred: bool,
 }
 
 /// How a server has ended a call.
@@ -52,6 +54,18 @@ impl Channel {
 
     /// Sends all messages of a call, and waits for its end. `method` is `package.Service/Method`.
     pub async fn call(
+        &mut self,
+        method: &str,
+        messages: &[Vec<u8>],
+    ) -> Result<Reply<Vec<Bytes>>, NoResponse> {
+        match self.call_inferring(method, messages).await? {
+            Err(status) if status.is_inferred => Err(NoResponse::InDoubt(status.message)),
+            reply => Ok(reply),
+        }
+    }
+
+    /// Like [`Self::call`], but an HTTP response without a gRPC status gets the one that fits it.
+    pub(crate) async fn call_inferring(
         &mut self,
         method: &str,
         messages: &[Vec<u8>],
@@ -136,10 +150,11 @@ async fn reply(response: ResponseFuture) -> Result<Reply<Vec<Bytes>>, NoResponse
     match trailers.as_ref().and_then(status) {
         Some(Ok(())) => unframed(body.into()).map(Ok),
         Some(Err(status)) => Ok(Err(status)),
-        None => Err(NoResponse::InDoubt(format!(
-            "the HTTP response {} has no gRPC status",
-            head.status
-        ))),
+        None => Ok(Err(Status {
+            code: StatusCode::of_http(head.status.as_u16()),
+            message: format!("the HTTP response {} has no gRPC status", head.status),
+            is_inferred: true,
+        })),
     }
 }
 
@@ -160,8 +175,11 @@ fn status(fields: &HeaderMap) -> Option<Reply<()>> {
     let message = fields.get("grpc-message").map(|it| it.as_bytes());
     let message = percent_decode(message.unwrap_or_default()).decode_utf8_lossy();
     Some(StatusCode::numbered(number).map_or(Ok(()), |code| {
-        let message = message.into_owned();
-        Err(Status { code, message })
+        Err(Status {
+            code,
+            message: message.into_owned(),
+            is_inferred: false,
+        })
     }))
 }
 

@@ -1,22 +1,48 @@
-//! Converts between JSON and a method's messages. This is Protobuf's own JSON, except that bytes
-//! are plain text, because neither a placeholder nor a grammar can write base64.
+//! The types of a method's messages, and its requests from JSON. This is Protobuf's own JSON,
+//! except that bytes are plain text, because neither a placeholder nor a grammar can write base64.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
 use prost_reflect::prost::Message;
-use prost_reflect::{
-    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor, SerializeOptions,
-};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, MethodDescriptor};
 use serde_json::Value as Json;
 
-use crate::targets::responses::{NoResponse, bytes_of, text};
+use crate::targets::json_calls::{plain, whole};
+use crate::targets::responses::bytes_of;
 use crate::text::names;
 
-const AS_WRITTEN: SerializeOptions = SerializeOptions::new()
-    .stringify_64_bit_integers(false)
-    .use_proto_field_name(true)
-    .skip_default_fields(false);
+/// The field in which an `Any` has the URL of its type.
+pub(crate) const ANY_TYPE: &str = "@type";
+
+/// How a message is written in JSON. Only well-known types have other forms than their fields.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Form {
+    Fields,
+    /// As its only field, which is a scalar.
+    Wrapper,
+    /// As any JSON, whose numbers are doubles.
+    Dynamic,
+    Text,
+    Any,
+}
+
+impl Form {
+    pub(crate) fn of(message: &MessageDescriptor) -> Form {
+        match message.full_name().strip_prefix("google.protobuf.") {
+            Some("Any") => Form::Any,
+            Some("Struct" | "ListValue" | "Value") => Form::Dynamic,
+            Some("Timestamp" | "Duration" | "FieldMask") => Form::Text,
+            _ if message.parent_file().name() == "google/protobuf/wrappers.proto" => Form::Wrapper,
+            _ => Form::Fields,
+        }
+    }
+}
+
+/// The type that an `Any` with this URL holds, if a file describes it.
+pub(crate) fn packed_type(any: &MessageDescriptor, url: &str) -> Option<MessageDescriptor> {
+    any.parent_pool()
+        .get_message_by_name(url.rsplit('/').next()?)
+}
 
 /// The type of a JSON value within a message.
 #[derive(Clone)]
@@ -26,20 +52,18 @@ pub enum Type {
     List(Box<Type>),
     Map(Box<Type>),
     /// A well-known type with a JSON form of its own, such as `Struct` or `Timestamp`.
-    Special,
+    Special(MessageDescriptor),
 }
 
 impl Type {
     pub fn of(kind: Kind) -> Type {
-        match kind {
-            Kind::Message(it) if it.package_name() != "google.protobuf" || it.name() == "Empty" => {
-                Type::Message(it)
-            }
-            Kind::Message(it) if it.parent_file().name().ends_with("wrappers.proto") => it
-                .get_field(1)
-                .map_or(Type::Special, |it| Type::of_field(&it)),
-            Kind::Message(_) => Type::Special,
-            scalar => Type::Scalar(scalar),
+        let Kind::Message(message) = kind else {
+            return Type::Scalar(kind);
+        };
+        match (Form::of(&message), message.get_field(1)) {
+            (Form::Fields, _) => Type::Message(message),
+            (Form::Wrapper, Some(only)) => Type::of_field(&only),
+            _ => Type::Special(message),
         }
     }
 
@@ -77,36 +101,63 @@ impl Type {
                 Type::List(item) if step.parse::<usize>().is_ok() => Ok(*item),
                 Type::List(_) => Err(format!("a list comes before {step:?}; write /0/{step}")),
                 Type::Map(value) => Ok(*value),
-                Type::Special => Ok(Type::Special),
+                Type::Special(_) => Ok(outer),
                 Type::Scalar(kind) => Err(format!("the type {kind:?} has no field {step:?}")),
             })
     }
 
     /// Calls `convert` on each scalar of a value of this type.
-    fn each_scalar(&self, json: &mut Json, convert: fn(&Kind, &mut Json)) -> Result<(), String> {
+    fn each_scalar(&self, json: &mut Json, convert: &Convert<'_>) -> Result<(), String> {
         match (self, json) {
-            (_, Json::Null) => {}
+            (_, Json::Null) => Ok(()),
             (Type::Scalar(kind), json) => convert(kind, json),
-            (Type::List(item), Json::Array(all)) => {
-                all.iter_mut()
-                    .try_for_each(|it| item.each_scalar(it, convert))?;
-            }
-            (Type::Map(value), Json::Object(all)) => {
-                all.values_mut()
-                    .try_for_each(|it| value.each_scalar(it, convert))?;
-            }
-            (Type::Message(it), Json::Object(all)) => {
-                for (name, json) in all {
-                    let found = it
-                        .get_field_by_name(name)
-                        .or_else(|| it.get_field_by_json_name(name));
-                    field(it, name, found)?.each_scalar(json, convert)?;
+            (Type::List(item), Json::Array(all)) => item.each_of(all, convert),
+            (Type::Map(value), Json::Object(all)) => value.each_of(all.values_mut(), convert),
+            (Type::Message(message), Json::Object(all)) => each_field(message, all, convert),
+            (Type::Special(message), json) => match (Form::of(message), json) {
+                (Form::Dynamic, Json::Array(all)) => self.each_of(all, convert),
+                (Form::Dynamic, Json::Object(all)) => self.each_of(all.values_mut(), convert),
+                (Form::Dynamic, number @ Json::Number(_)) => convert(&Kind::Double, number),
+                (Form::Any, Json::Object(all)) => {
+                    let url = all.get(ANY_TYPE).and_then(Json::as_str);
+                    let packed = url.and_then(|url| packed_type(message, url));
+                    match packed.map(Kind::Message).map(Type::of) {
+                        Some(Type::Message(packed)) => {
+                            let fields = all.iter_mut().filter(|(name, _)| *name != ANY_TYPE);
+                            each_field(&packed, fields, convert)
+                        }
+                        Some(packed) => packed.each_of(all.get_mut("value"), convert),
+                        None => Ok(()),
+                    }
                 }
-            }
-            _ => {}
+                _ => Ok(()),
+            },
+            _ => Ok(()),
         }
-        Ok(())
     }
+
+    fn each_of<'a>(
+        &self,
+        all: impl IntoIterator<Item = &'a mut Json>,
+        convert: &Convert<'_>,
+    ) -> Result<(), String> {
+        all.into_iter()
+            .try_for_each(|json| self.each_scalar(json, convert))
+    }
+}
+
+type Convert<'a> = dyn Fn(&Kind, &mut Json) -> Result<(), String> + 'a;
+
+fn each_field<'a>(
+    message: &MessageDescriptor,
+    fields: impl IntoIterator<Item = (&'a String, &'a mut Json)>,
+    convert: &Convert<'_>,
+) -> Result<(), String> {
+    fields.into_iter().try_for_each(|(name, json)| {
+        let found = message.get_field_by_name(name);
+        let found = found.or_else(|| message.get_field_by_json_name(name));
+        field(message, name, found)?.each_scalar(json, convert)
+    })
 }
 
 fn field(
@@ -127,7 +178,7 @@ fn parsed(body: &str) -> Result<Json, String> {
 
 /// Fails if a request has a field that its message lacks.
 pub fn check_fields(method: &MethodDescriptor, body: &str) -> Result<(), String> {
-    Type::of_request(method).each_scalar(&mut parsed(body)?, |_, _| {})
+    Type::of_request(method).each_scalar(&mut parsed(body)?, &|_, _| Ok(()))
 }
 
 /// If the pointer leads to an enum, returns its member that means success.
@@ -141,63 +192,55 @@ pub fn success_at(method: &MethodDescriptor, pointer: &str) -> Option<String> {
             .any(|it| format!("_{}", name.to_uppercase()).ends_with(it))
     };
     let success = all.values().find(|it| says_so(it.name()));
-    Some(
-        success
-            .unwrap_or_else(|| all.default_value())
-            .name()
-            .to_owned(),
-    )
+    let number = success.unwrap_or_else(|| all.default_value()).number();
+    // A response has only one of a member's aliases.
+    Some(all.get_value(number)?.name().to_owned())
 }
 
-/// If the client streams, the body is a list of messages.
-pub fn encode(method: &MethodDescriptor, body: &str) -> Result<Vec<Vec<u8>>, String> {
+fn contains(outer: &Json, number: i64) -> bool {
+    match outer {
+        Json::Array(all) => all.iter().any(|inner| contains(inner, number)),
+        Json::Object(all) => all.values().any(|inner| contains(inner, number)),
+        _ => *outer == number,
+    }
+}
+
+/// If the client streams, the body is a list of messages. It fails if it would round one of the
+/// operation's `arguments`, because the store would be blamed for that.
+pub fn encode(
+    method: &MethodDescriptor,
+    body: &str,
+    arguments: &[Json],
+) -> Result<Vec<Vec<u8>>, String> {
+    let convert = |kind: &Kind, json: &mut Json| {
+        let integer = json.as_i64().or_else(|| json.as_str()?.parse().ok());
+        let is_argument = |number: &i64| arguments.iter().any(|outer| contains(outer, *number));
+        let (number, sent) = match (kind, integer.filter(is_argument)) {
+            (Kind::Float, Some(number)) => (number, f64::from(number as f32)),
+            (Kind::Double, Some(number)) => (number, number as f64),
+            (Kind::Bytes, _) => {
+                *json = STANDARD.encode(bytes_of(&plain(json))).into();
+                return Ok(());
+            }
+            (Kind::String, _) => {
+                *json = plain(json).into();
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        (whole(sent) == Some(number)).then_some(()).ok_or_else(|| {
+            format!("{number} is too large for a {kind:?} to be exact; use an integer or a string")
+        })
+    };
     let all = match parsed(body)? {
         Json::Array(all) if method.is_client_streaming() => all,
         one => vec![one],
     };
     let encoded = |mut json: Json| {
-        Type::of(Kind::Message(method.input())).each_scalar(&mut json, |kind, json| {
-            let text = || {
-                json.as_str()
-                    .map_or_else(|| json.to_string(), str::to_owned)
-            };
-            match kind {
-                Kind::Bytes => *json = STANDARD.encode(bytes_of(&text())).into(),
-                Kind::String => *json = text().into(),
-                _ => {}
-            }
-        })?;
+        Type::of(Kind::Message(method.input())).each_scalar(&mut json, &convert)?;
         let message = DynamicMessage::deserialize(method.input(), json);
         let message = message.map_err(|it| format!("in {}: {it}", method.input().name()))?;
         Ok(message.encode_to_vec())
     };
     all.into_iter().map(encoded).collect()
-}
-
-/// If the server streams, the result is a list of messages.
-pub fn decode(method: &MethodDescriptor, messages: Vec<Bytes>) -> Result<Json, NoResponse> {
-    let (output, mut all) = (method.output(), Vec::new());
-    let unfit =
-        |why| NoResponse::Invalid(format!("cannot show a {} as JSON: {why}", output.name()));
-    for bytes in messages {
-        let message = DynamicMessage::decode(output.clone(), bytes).map_err(|error| {
-            NoResponse::Malformed(format!("the response is no {}: {error}", output.name()))
-        })?;
-        let json = message.serialize_with_options(serde_json::value::Serializer, &AS_WRITTEN);
-        all.push(json.map_err(|it| unfit(it.to_string()))?);
-    }
-    let mut json = match all.len() {
-        _ if method.is_server_streaming() => Json::Array(all),
-        1 => all.remove(0),
-        count => {
-            let problem = format!("the response has {count} messages; expected one");
-            return Err(NoResponse::Malformed(problem));
-        }
-    };
-    let converted = Type::of_response(method).each_scalar(&mut json, |kind, json| {
-        if let (Kind::Bytes, Json::String(it)) = (kind, json) {
-            *it = text(&STANDARD.decode(&it).unwrap_or_default()).into_owned();
-        }
-    });
-    converted.map(|()| json).map_err(unfit)
 }

@@ -80,25 +80,28 @@ fn unusable(problem: impl std::fmt::Display) -> NoResponse {
     ))
 }
 
+/// Servers and proxies refuse a method that they lack in many ways, so any status leads to the
+/// next version.
 async fn ask(channel: &mut Channel, requests: &[Request]) -> Result<Vec<Response>, NoResponse> {
     let requests = Vec::from_iter(requests.iter().map(Message::encode_to_vec));
+    let mut failure = None;
     for version in VERSIONS {
         let method = format!("grpc.reflection.{version}.ServerReflection/ServerReflectionInfo");
-        let why = match channel.call(&method, &requests).await {
+        match channel.call_inferring(&method, &requests).await {
             Ok(Ok(all)) => {
                 return all
                     .into_iter()
                     .map(|it| Response::decode(it).map_err(unusable))
                     .collect();
             }
-            Ok(Err(status)) if status.code == StatusCode::Unimplemented => continue,
-            Ok(Err(status)) => status.to_string(),
-            Err(NoResponse::InDoubt(why)) => why,
+            Ok(Err(status)) if status.code == StatusCode::Unimplemented => {}
+            Ok(Err(status)) => failure = Some(status.to_string()),
+            Err(NoResponse::InDoubt(why)) => failure = Some(why),
             Err(other) => return Err(other),
-        };
-        return Err(NoResponse::NoEffect(format!(
-            "the server's reflection failed: {why}"
-        )));
+        }
     }
-    Err(unusable("it has none"))
+    Err(failure.map_or_else(
+        || unusable("it has none"),
+        |why| NoResponse::NoEffect(format!("the server's reflection failed: {why}")),
+    ))
 }

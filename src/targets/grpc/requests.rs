@@ -4,8 +4,8 @@ use faultbench_checkers::Value;
 use faultbench_workloads::grammar::refusal;
 
 use super::channel::{Channel, Status};
-use super::messages;
 use super::schema::{Schema, full_name};
+use super::{messages, shown};
 use crate::targets::description::grpc::{GrpcOp, StatusCode};
 use crate::targets::json_calls::is_set;
 use crate::targets::reading::GRPC_REJECTED;
@@ -43,11 +43,15 @@ async fn response(
     let invalid = |problem: String| NoResponse::invalid(request, &problem);
     let (method, body) = first_word(request);
     let method = schema.method(method).map_err(invalid)?;
-    let sent = messages::encode(&method, body).map_err(invalid)?;
+    let sent = messages::encode(&method, body, &[]).map_err(invalid)?;
     let body = match channel.call(&full_name(&method), &sent).await? {
-        Ok(received) => messages::decode(&method, received)?,
+        Ok(received) => shown::decode(&method, received)?,
         Err(status) => {
-            return check_leader((&status).into()).and_then(|()| refused(rules, &status));
+            return match check_leader((&status).into()).and_then(|()| refused(rules, &status)) {
+                // The status may be about a later message of the stream than the first.
+                Err(NoResponse::NoEffect(why)) if sent.len() > 1 => Err(NoResponse::InDoubt(why)),
+                ended => ended,
+            };
         }
     };
     let response = Response::of_message(body.clone());

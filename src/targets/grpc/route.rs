@@ -6,6 +6,7 @@ use prost_reflect::{Kind, MethodDescriptor};
 use super::channel::{Channel, Status};
 use super::messages::{self, Type};
 use super::schema::{Schema, full_name};
+use super::shown;
 use crate::targets::description::grpc::GrpcOp;
 use crate::targets::description::http::CALL_PLACEHOLDERS;
 use crate::targets::reading::Rules;
@@ -88,22 +89,36 @@ impl Route {
         session: &Session,
     ) -> Result<Response, NoResponse> {
         let argument = |name: &str| session.argument(call, name);
-        let mut names = self.op.body.iter().flat_map(|it| it.placeholders());
-        if let Some(name) =
-            names.find(|it| CALL_PLACEHOLDERS.contains(it) && argument(it).is_none())
-        {
-            let problem = format!("this function has no {{{name}}}; remove it");
-            return Err(NoResponse::Invalid(wrong(call.f(), "body", &problem)));
+        let invalid =
+            |field, problem: String| NoResponse::Invalid(wrong(call.f(), field, &problem));
+        let mut arguments = Vec::new();
+        let names = self.op.body.iter().flat_map(|body| body.placeholders());
+        for name in names.filter(|name| CALL_PLACEHOLDERS.contains(name)) {
+            let lack = || {
+                invalid(
+                    "body",
+                    format!("this function has no {{{name}}}; remove it"),
+                )
+            };
+            arguments.push(argument(name).ok_or_else(lack)?);
         }
         let body = self.op.body.as_ref().map(|it| it.render_json(argument));
-        let request = messages::encode(&self.method, &body.unwrap_or_default())
-            .map_err(|it| NoResponse::Invalid(wrong(call.f(), "body", &it)))?;
-        Ok(
-            match channel.call(&full_name(&self.method), &request).await? {
-                Ok(message) => Response::of_message(messages::decode(&self.method, message)?),
-                Err(status) => (&status).into(),
-            },
-        )
+        let request = messages::encode(&self.method, &body.unwrap_or_default(), &arguments)
+            .map_err(|problem| invalid("body", problem))?;
+        let message = match channel.call(&full_name(&self.method), &request).await? {
+            Ok(received) => shown::decode(&self.method, received)?,
+            Err(status) => return Ok((&status).into()),
+        };
+        let selector = session.rules.selector(call);
+        for (field, pointer) in [
+            ("pointer", selector.and_then(|value| value.field.as_ref())),
+            ("found", self.op.found.as_ref()),
+            ("error", self.op.error.as_ref()),
+        ] {
+            shown::check_reach(&message, pointer.map_or("", String::as_str))
+                .map_err(|problem| invalid(field, problem))?;
+        }
+        Ok(Response::of_message(message))
     }
 }
 

@@ -1,17 +1,19 @@
 //! The services of a gRPC server, from `.proto` files or descriptors.
 //!
-//! Custom options do not change the wire format. They are dropped, so that users need not collect
-//! the files that define them.
+//! Few options change the wire format. The others are dropped, so that users need not collect the
+//! files that define them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use prost_reflect::prost::Message;
+use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FileDescriptorProto, FileDescriptorSet,
+    UninterpretedOption,
 };
-use prost_reflect::{DescriptorPool, MethodDescriptor};
+use prost_reflect::{DescriptorPool, Kind, MessageDescriptor, MethodDescriptor};
 
 use crate::text::names;
 
@@ -65,6 +67,9 @@ impl Schema {
                 continue;
             }
             let mut file = parse(&path.to_string_lossy(), &text_of(&bytes))?;
+            if has_edition(&file) && listed.contains(&path) {
+                return Err(refused_edition(&file));
+            }
             for import in file.dependency.iter_mut().filter(|it| !is_built_in(it)) {
                 if let Some(found) = find(Path::new(import), &path, &listed) {
                     *import = found.to_string_lossy().into_owned();
@@ -76,11 +81,20 @@ impl Schema {
         Schema::link(parsed).map(|it| Schema { files, ..it })
     }
 
-    /// A missing import is an error only if one of its types is used.
+    /// An import that is missing, or has an edition, is an error only if one of its types is used.
     pub fn link(mut files: Vec<FileDescriptorProto>) -> Result<Schema, String> {
         let mut known = BTreeSet::new();
         files.retain(|it| !is_built_in(it.name()) && known.insert(it.name().to_owned()));
-        files.iter_mut().for_each(drop_options);
+        let mut hints = Vec::new();
+        for file in files.iter_mut().filter(|file| has_edition(file)) {
+            if !file.service.is_empty() {
+                return Err(refused_edition(file));
+            }
+            hints.push(refused_edition(file));
+            *file = empty(file.name());
+        }
+        files.iter_mut().for_each(simplify);
+        add_public_imports(&mut files);
         let needs_status = files
             .iter()
             .any(|file| file.dependency.iter().any(|name| name == STATUS_FILE));
@@ -97,19 +111,23 @@ impl Schema {
         let imports = files.iter().flat_map(|it| it.dependency.clone());
         let absent =
             Vec::from_iter(imports.filter(|it| !is_built_in(it) && known.insert(it.clone())));
-        files.extend(absent.iter().map(|it| FileDescriptorProto {
-            name: Some(it.clone()),
-            ..FileDescriptorProto::default()
-        }));
+        files.extend(absent.iter().map(|name| empty(name)));
+        if !absent.is_empty() {
+            let absent = absent.join(", ");
+            hints.push(format!(
+                "list its file too. These imports were not found: {absent}"
+            ));
+        }
         let mut pool = DescriptorPool::global();
         pool.add_file_descriptor_protos(files)
-            .map_err(|error| match absent.is_empty() {
-                true => format!("{error:?}"),
-                false => format!(
-                    "{error:?}; list its file too. These imports were not found: {}",
-                    absent.join(", ")
-                ),
-            })?;
+            .map_err(|error| [vec![format!("{error:?}")], hints].concat().join("; "))?;
+        if let Some(entry) = pool.all_messages().find(is_broken_map_entry) {
+            let (name, file) = (entry.full_name(), entry.parent_file());
+            return Err(format!(
+                "{name} in {} is no entry of a map; remove its option `map_entry`",
+                file.name()
+            ));
+        }
         let files = Vec::new();
         Ok(Schema { pool, files })
     }
@@ -191,10 +209,71 @@ pub fn text_of(bytes: &[u8]) -> String {
     }
 }
 
+/// Of a file with an edition, only its name is read.
 pub fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {
-    // Only the debug form of the error has its line.
-    let file = protox::file::File::from_source(name, source).map_err(|it| format!("{it:?}"))?;
-    Ok(file.file_descriptor_proto().clone())
+    let is_edition = |line: &str| {
+        let rest = line.trim_start().strip_prefix("edition");
+        rest.is_some_and(|rest| rest.trim_start().starts_with('='))
+    };
+    match protox::file::File::from_source(name, source) {
+        Ok(file) => Ok(file.file_descriptor_proto().clone()),
+        Err(_) if source.lines().any(is_edition) => Ok(FileDescriptorProto {
+            syntax: Some("editions".to_owned()),
+            ..empty(name)
+        }),
+        // Only the debug form of the error has its line.
+        Err(error) => Err(format!("{error:?}")),
+    }
+}
+
+fn empty(name: &str) -> FileDescriptorProto {
+    FileDescriptorProto {
+        name: Some(name.to_owned()),
+        ..FileDescriptorProto::default()
+    }
+}
+
+/// prost-reflect panics at such a file.
+fn has_edition(file: &FileDescriptorProto) -> bool {
+    !["", "proto2", "proto3"].contains(&file.syntax())
+}
+
+fn refused_edition(file: &FileDescriptorProto) -> String {
+    format!(
+        "{} uses Protobuf editions, which faultbench cannot read; give it a copy in proto2 or proto3",
+        file.name()
+    )
+}
+
+fn is_broken_map_entry(message: &MessageDescriptor) -> bool {
+    let single = |number| message.get_field(number).filter(|field| !field.is_list());
+    let [key, value] = [1, 2].map(single);
+    let is_key = |kind| {
+        use Kind::{Bytes, Double, Enum, Float, Message};
+        !matches!(kind, Bytes | Double | Float | Enum(_) | Message(_))
+    };
+    message.is_map_entry() && !(key.is_some_and(|key| is_key(key.kind())) && value.is_some())
+}
+
+/// Lets each file import what its imports pass on. prost-reflect follows only one `import public`.
+fn add_public_imports(files: &mut [FileDescriptorProto]) {
+    let mut passed_on = BTreeMap::new();
+    for file in &mut *files {
+        let positions = std::mem::take(&mut file.public_dependency).into_iter();
+        let names = positions.filter_map(|at| file.dependency.get(at as usize).cloned());
+        passed_on.insert(file.name().to_owned(), Vec::from_iter(names));
+    }
+    for imports in files.iter_mut().map(|file| &mut file.dependency) {
+        let mut next = 0;
+        while let Some(import) = imports.get(next) {
+            next += 1;
+            for name in passed_on.get(import).into_iter().flatten() {
+                if !imports.contains(name) {
+                    imports.push(name.clone());
+                }
+            }
+        }
+    }
 }
 
 /// Looks among the listed files, and from each directory above the importing file. Then it tries
@@ -210,31 +289,52 @@ fn find(import: &Path, importer: &Path, listed: &[PathBuf]) -> Option<PathBuf> {
     })
 }
 
-/// Keeps the standard options of fields and enums, such as `json_name` and `allow_alias`.
-fn drop_options(file: &mut FileDescriptorProto) {
-    fn of_enum(it: &mut EnumDescriptorProto) {
-        if let Some(options) = &mut it.options {
-            options
-                .uninterpreted_option
-                .retain(|it| !it.name.iter().any(|it| it.is_extension));
-        }
-        it.value.iter_mut().for_each(|it| it.options = None);
+/// Drops extensions, and the options that do not matter to a client. A `string` of proto2 may hold
+/// any bytes, so it becomes `bytes`, which JSON also has as text.
+fn simplify(file: &mut FileDescriptorProto) {
+    fn retain(options: &mut Vec<UninterpretedOption>, name: &str) {
+        options.retain(|option| {
+            matches!(&option.name[..], [only] if !only.is_extension && only.name_part == name)
+        });
     }
-    fn of_message(it: &mut DescriptorProto) {
-        let own = it.options.iter_mut().map(|it| &mut it.uninterpreted_option);
-        let of_fields = it.field.iter_mut().flat_map(|it| &mut it.options);
-        for options in own.chain(of_fields.map(|it| &mut it.uninterpreted_option)) {
-            options.retain(|it| !it.name.iter().any(|it| it.is_extension));
+    fn of_enum(members: &mut EnumDescriptorProto) {
+        if let Some(options) = &mut members.options {
+            retain(&mut options.uninterpreted_option, "allow_alias");
         }
-        it.extension.clear();
-        it.oneof_decl.iter_mut().for_each(|it| it.options = None);
-        it.enum_type.iter_mut().for_each(of_enum);
-        it.nested_type.iter_mut().for_each(of_message);
+        members.value.iter_mut().for_each(|it| it.options = None);
     }
+    fn of_message(message: &mut DescriptorProto, is_proto2: bool) {
+        message.options.take_if(|options| !options.map_entry());
+        let is_map_entry = message.options.is_some();
+        for field in &mut message.field {
+            if let Some(options) = &mut field.options {
+                retain(&mut options.uninterpreted_option, "packed");
+            }
+            let is_key = is_map_entry && field.number() == 1;
+            if is_proto2 && field.r#type() == Type::String && !is_key {
+                field.set_type(Type::Bytes);
+                field.default_value = None;
+            }
+        }
+        message.extension.clear();
+        message.extension_range.clear();
+        message
+            .oneof_decl
+            .iter_mut()
+            .for_each(|it| it.options = None);
+        message.enum_type.iter_mut().for_each(of_enum);
+        for nested in &mut message.nested_type {
+            of_message(nested, is_proto2);
+        }
+    }
+    file.syntax.take_if(|syntax| syntax.is_empty());
+    let is_proto2 = file.syntax() != "proto3";
     file.options = None;
     file.extension.clear();
     file.enum_type.iter_mut().for_each(of_enum);
-    file.message_type.iter_mut().for_each(of_message);
+    for message in &mut file.message_type {
+        of_message(message, is_proto2);
+    }
     for service in &mut file.service {
         service.options = None;
         service.method.iter_mut().for_each(|it| it.options = None);

@@ -18,18 +18,6 @@ pub fn is_call(request: &Fields) -> bool {
     rest.is_some_and(|it| it.is_empty() || it.starts_with(['+', ';']))
 }
 
-/// The status that gRPC's clients make of an HTTP error.
-pub fn status_for(http_status: u16) -> StatusCode {
-    match http_status {
-        400 => StatusCode::Internal,
-        401 => StatusCode::Unauthenticated,
-        403 => StatusCode::PermissionDenied,
-        404 => StatusCode::Unimplemented,
-        429 | 502..=504 => StatusCode::Unavailable,
-        _ => StatusCode::Unknown,
-    }
-}
-
 /// The trailers of a failed call. They include the answer's head unless the caller has got one.
 pub fn failure(status: StatusCode, has_head: bool) -> Fields {
     let mut fields = Fields::default();

@@ -16,6 +16,7 @@ use super::stream::Peer::{Callee, Caller};
 use super::watcher::{Hold, Status, Watched};
 use crate::faults::request_fault::RequestFault;
 use crate::faults::trigger::Side;
+use crate::targets::description::grpc::StatusCode;
 
 /// A streaming call may send its first message much later than its head, or never.
 const HEAD_WAIT_MAX: Duration = Duration::from_millis(100);
@@ -127,7 +128,7 @@ impl Held {
     fn send_error(&self, status: u16) -> String {
         let (fields, name) = self.get(|it| {
             if it.request.is_grpc {
-                let status = grpc::status_for(status);
+                let status = StatusCode::of_http(status);
                 return (
                     grpc::failure(status, it.stream.from[Callee].has_begun),
                     status.to_string(),
