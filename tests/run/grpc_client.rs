@@ -57,7 +57,7 @@ fn a_probe_finds_mistakes_in_the_target_file() -> Outcome {
         ("", "", 0, "declined"),
         ("ops.delete", "ops.delte", 254, "did you mean \"delete\""),
         ("range_end", "range_edn", 254, "did you mean \"range_end\""),
-        ("pointer = \"/succeeded\",", "", 1, "the client first"),
+        ("pointer = \"/succeeded\",", "", 4, "field = \"/succeeded\""),
     ] {
         fs::write(
             lab.path("etcd.toml"),
