@@ -115,6 +115,23 @@ fn unsafe_code_lives_in_host_only() {
     none("unsafe outside src/host", broken);
 }
 
+/// GitHub's runner starts each step in a container with its own `docker exec`, which gets the
+/// variables of the job and of the step.
+#[test]
+fn no_workflow_redirects_the_runners_docker_client() {
+    let mut broken = Vec::new();
+    for entry in fs::read_dir(root().join(".github/workflows")).unwrap() {
+        let path = entry.unwrap().path();
+        let text = fs::read_to_string(&path).unwrap();
+        let wrong = text.lines().filter(|line| {
+            line.trim_start().starts_with("DOCKER_")
+                || line.contains("DOCKER_") && line.contains("GITHUB_ENV")
+        });
+        broken.extend(wrong.map(|line| format!("{}: {line}", path.display())));
+    }
+    none("export this variable inside the step's script", broken);
+}
+
 #[test]
 fn processors_differ_in_one_place() {
     let broken = lines_where(|path, line| {

@@ -29,8 +29,9 @@ jobs:
       # The Kubernetes cluster keeps its images in /tmp, which must not be an overlay.
       options: --privileged --init --cgroupns host --volume /var/lib/docker --volume /tmp
     env:
-      # The usual socket leads to the runner's engine, which cannot see this container's files.
-      DOCKER_HOST: unix:///run/own-docker.sock
+      # The usual socket leads to the runner's engine, which cannot see this container's files. Only
+      # the scripts set DOCKER_HOST, since the runner's own `docker exec` gets these variables too.
+      OWN_ENGINE: unix:///run/own-docker.sock
     steps:
       - uses: actions/checkout@v5
         with:
@@ -45,9 +46,10 @@ jobs:
         run: |
           apt-get update
           apt-get install --yes --no-install-recommends docker.io
+          export DOCKER_HOST=$OWN_ENGINE
           setsid dockerd --host "$DOCKER_HOST" >/tmp/dockerd.log 2>&1 &
           timeout 60 sh -c 'until docker info; do sleep 1; done'
-      - run: ci/nightly.sh ${{ matrix.checks }}
+      - run: DOCKER_HOST=$OWN_ENGINE ci/nightly.sh ${{ matrix.checks }}
       # An artifact cannot have names with characters such as a colon.
       - name: Pack the unexpected runs
         if: failure()
