@@ -13,6 +13,7 @@ pub(super) struct Cgroups {
 /// A group's memory, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Memory {
+    /// Above this, the kernel kills a process or throttles the group.
     pub limit: u64,
     /// Without the cache of files, which the kernel can take back.
     pub used: u64,
@@ -64,8 +65,9 @@ impl Cgroups {
 
     /// Of the group that has the least left. Version 1 gives a huge limit if there is none.
     pub fn memory(&self) -> Option<Memory> {
-        let of = |dir: &Path, [limit, usage, prefix]: [&str; 3]| {
-            let limit = number(&dir.join(limit), "")?;
+        let of = |dir: &Path, limits: &[&str], usage: &str, prefix: &str| {
+            let limits = limits.iter().filter_map(|file| number(&dir.join(file), ""));
+            let limit = limits.min()?;
             let stat = |key| number(&dir.join("memory.stat"), &format!("{prefix}{key} "));
             let cache: u64 = ["active_file", "inactive_file"]
                 .into_iter()
@@ -75,12 +77,9 @@ impl Cgroups {
             Some(Memory { limit, used })
         };
         let all = self.directories().filter_map(|(dir, _)| {
-            of(&dir, ["memory.max", "memory.current", ""]).or_else(|| {
-                of(
-                    &dir,
-                    ["memory.limit_in_bytes", "memory.usage_in_bytes", "total_"],
-                )
-            })
+            let (second, first) = (["memory.max", "memory.high"], ["memory.limit_in_bytes"]);
+            of(&dir, &second, "memory.current", "")
+                .or_else(|| of(&dir, &first, "memory.usage_in_bytes", "total_"))
         });
         all.min_by_key(|it| it.limit.saturating_sub(it.used))
     }
@@ -123,6 +122,13 @@ mod tests {
             ("pod/cpu.max", "150000 100000\n"),
             ("pod/cpu.stat", "usage_usec 7\n"),
         ];
+        let with = |max, high| {
+            [
+                &second[..],
+                &[("pod/memory.max", max), ("pod/memory.high", high)],
+            ]
+            .concat()
+        };
         let first = [
             ("memory/pod/memory.limit_in_bytes", "1000\n"),
             ("memory/pod/memory.usage_in_bytes", "900\n"),
@@ -139,6 +145,9 @@ mod tests {
         ];
         for (groups, files) in [
             ("0::/pod/step\n", &second[..]),
+            ("0::/pod/step\n", &with("max\n", "1000\n")),
+            ("0::/pod/step\n", &with("2000\n", "1000\n")),
+            ("0::/pod/step\n", &with("1000\n", "max\n")),
             ("4:memory:/pod\n2:cpuacct:/pod\n1:cpu:/pod\n", &first),
         ] {
             let root = tempfile::tempdir().unwrap();
