@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -16,10 +17,19 @@ use crate::targets::http::{Http, HttpError};
 use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{in_doubt, unavailable};
 
+/// The longest lease that etcd grants.
+const TTL_S_MAX: i64 = 9_000_000_000;
+
 pub struct Gateway {
     http: Http,
     server: SocketAddr,
     access: Arc<Access>,
+}
+
+/// A lease as the server has granted it, which may be for longer than was requested.
+pub(super) struct Granted {
+    pub id: String,
+    pub ttl: Duration,
 }
 
 #[derive(Debug)]
@@ -86,6 +96,21 @@ impl Gateway {
             tokens().remove(&self.server);
         }
         answer
+    }
+
+    pub(super) async fn grant(&mut self, ttl_s: u64) -> Result<Granted, GatewayError> {
+        let lease = self
+            .ask("/v3/lease/grant", &json!({ "TTL": ttl_s }))
+            .await?;
+        match (lease["ID"].as_str(), number(&lease["TTL"])) {
+            (Some(id), Some(granted_s @ 1..=TTL_S_MAX)) => Ok(Granted {
+                id: id.to_owned(),
+                ttl: Duration::from_secs(granted_s.unsigned_abs()),
+            }),
+            _ => Err(GatewayError::InDoubt(format!(
+                "/v3/lease/grant returned {lease}, but a lease has an ID and a TTL"
+            ))),
+        }
     }
 
     /// Opens a stream of responses. Reuses the previous request's auth token.

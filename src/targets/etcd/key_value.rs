@@ -29,16 +29,13 @@ pub async fn make(kv: &mut Kv, call: &KeyValueCall) -> Result<Outcome, GatewayEr
             change_if(kv, holds, put(&name(key), &new.text())).await
         }
         KeyValueCall::PutWithTtl { key, value, ttl_s } => {
-            let lease = kv
-                .gateway
-                .ask("/v3/lease/grant", &json!({ "TTL": ttl_s }))
-                .await;
+            let lease = kv.gateway.grant(u64::from(*ttl_s)).await;
             // A lease without its key changes nothing.
             let lease = lease.map_err(|error| GatewayError::NotSent(error.reason()))?;
             let mut request = gateway::put(&name(key), &value.text());
-            request["lease"] = lease["ID"].clone();
+            request["lease"] = lease.id.into();
             kv.gateway.ask("/v3/kv/put", &request).await?;
-            Ok(Outcome::Ok(None))
+            Ok(Outcome::Ok(call.granted(lease.ttl)))
         }
     }
 }
@@ -60,4 +57,40 @@ async fn change_if(kv: &mut Kv, condition: Json, change: Json) -> Result<Outcome
         true => Outcome::Ok(None),
         false => declined(faultbench_checkers::expiring::COMPARISON_FAILED),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use faultbench_workloads::key_value::Payload;
+
+    use super::*;
+    use crate::targets::mock_server::{http, location};
+
+    #[tokio::test]
+    async fn a_write_records_the_lifetime_that_was_granted() {
+        let call = KeyValueCall::PutWithTtl {
+            key: "kv-0".to_owned(),
+            value: Payload(5),
+            ttl_s: 2,
+        };
+        for (lease, expected) in [
+            (r#"{"ID":"9","TTL":"2"}"#, Some(None)),
+            (r#"{"ID":"9","TTL":"7"}"#, Some(Some("[5 2 7]".to_owned()))),
+            (r#"{"ID":"9"}"#, None),
+            (r#"{"TTL":"2"}"#, None),
+        ] {
+            let answers = [lease, "{}"].map(|answer| http("200 OK", answer));
+            let location = location(vec![answers.into()]).await;
+            let mut kv = Kv {
+                gateway: gateway::Gateway::new(location.clone(), location.server()),
+                serializable: false,
+            };
+            let recorded = match make(&mut kv, &call).await {
+                Ok(Outcome::Ok(value)) => Some(value.map(|value| value.to_string())),
+                Err(GatewayError::NotSent(_)) => None,
+                other => panic!("{other:?}"),
+            };
+            assert_eq!(recorded, expected, "{lease}");
+        }
+    }
 }

@@ -18,7 +18,7 @@ use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
 use super::Choices;
-use super::gateway::{self, Gateway, GatewayError};
+use super::gateway::{self, Gateway, GatewayError, Granted};
 use crate::targets::lease::{Lease, LeaseTiming, Renew, Renewal, until_lost};
 use crate::targets::location::ClientLocation;
 use crate::targets::outcomes::{declined, unavailable};
@@ -151,14 +151,9 @@ impl Lock {
     }
 
     async fn grant(&mut self) -> Result<Session, GatewayError> {
-        let seconds = self.choices.lease.as_secs();
-        let granted = self
-            .gateway
-            .ask("/v3/lease/grant", &json!({ "TTL": seconds }))
-            .await?;
-        let id = granted["ID"].as_str().unwrap_or_default().to_owned();
+        let Granted { id, ttl } = self.gateway.grant(self.choices.lease.as_secs()).await?;
         let timing = LeaseTiming {
-            renews_every: self.choices.lease / RENEWALS_PER_LEASE,
+            renews_every: ttl / RENEWALS_PER_LEASE,
             looks_every: EXPIRY_CHECK_INTERVAL,
         };
         let renewer = Renewer {
@@ -167,7 +162,7 @@ impl Lock {
         };
         Ok(Session {
             id,
-            lease: Lease::keep(Instant::now() + self.choices.lease, timing, renewer),
+            lease: Lease::keep(Instant::now() + ttl, timing, renewer),
         })
     }
 }

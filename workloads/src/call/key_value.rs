@@ -136,6 +136,18 @@ impl KeyValueCall {
         }
     }
 
+    /// The result to record for a write that the store has given this lifetime. `None` if that is
+    /// the requested one.
+    #[doc(hidden)]
+    pub fn granted(&self, ttl: std::time::Duration) -> Option<Value> {
+        let Self::PutWithTtl { value, ttl_s, .. } = self else {
+            return None;
+        };
+        let (requested_s, granted_s) = (i64::from(*ttl_s), i64::try_from(ttl.as_secs()).ok()?);
+        let items = [value.0, requested_s, granted_s].map(Value::Int);
+        (granted_s != requested_s).then(|| Value::List(items.into()))
+    }
+
     /// See [`Call::returned`].
     pub(crate) fn returned(&self, value: Option<&Value>) -> Result<Option<Value>, &'static str> {
         let rows = match (self, value) {

@@ -112,6 +112,8 @@ pub struct Calls {
     /// In the order of their invocations.
     pub all: Vec<Call>,
     pub values: Interner,
+    /// The longest lifetime that the store has granted in place of a shorter one, or 0.
+    pub raised_ttl_ns: i64,
     times_ns: Vec<i64>,
 }
 
@@ -146,6 +148,15 @@ impl Calls {
             call.end = completed(op, &mut call.action, &mut self.values)?;
             call.has_failed_comparison = call.end == End::Declined && names_comparison(op);
             call.completed = event;
+            if let Action::PutWithTtl { ttl_ns, .. } = &mut call.action
+                && let Some(granted_ns) = granted_ns(op)
+            {
+                if granted_ns > *ttl_ns {
+                    self.raised_ttl_ns = self.raised_ttl_ns.max(granted_ns);
+                } else {
+                    *ttl_ns = granted_ns;
+                }
+            }
         }
         self.times_ns.push(event.ns);
         Ok(())
@@ -231,6 +242,14 @@ fn invoked<'a>(op: &'a Op, values: &mut Interner) -> Result<(&'a str, Action), O
         None => Ok(("", action)),
         Some(Value::Str(key)) => Ok((key, action)),
         Some(key) => Err(OpError::new(op, format!("the key is {key}"), "a string")),
+    }
+}
+
+/// The lifetime in the result `[value requested granted]` of a write that expires.
+fn granted_ns(op: &Op) -> Option<i64> {
+    match (op.kind, op.value.as_items()?) {
+        (OpType::Ok, [_, _, Value::Int(ttl_s @ 0..)]) => Some(ttl_s.saturating_mul(NS_PER_S)),
+        _ => None,
     }
 }
 

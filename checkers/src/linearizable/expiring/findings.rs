@@ -282,8 +282,14 @@ impl Case<'_> {
             duration(ttl_ns),
         );
         let summary = format!("{claim} {age} after it was written with a lifetime of {ttl}");
+        let raised_ns = self.key.lifetimes.raised_ttl_ns;
+        let raised = if raised_ns > ttl_ns {
+            format!(", its granted lifetimes of up to {}", duration(raised_ns))
+        } else {
+            String::new()
+        };
         let proof = [
-            format!("with the store's tolerance and the run's faults, {limit}"),
+            format!("with the store's tolerance{raised} and the run's faults, {limit}"),
             "if the store promises less, say so under `expiry` in its target file".to_owned(),
         ];
         let story = [write, self.key.proof_of(write).unwrap_or(write), self.wrong];

@@ -110,6 +110,10 @@ type Period = (i64, i64);
 
 pub(super) struct Lifetimes {
     pub tolerance: Tolerance,
+    /// Any key may get this lifetime in place of a shorter one. A write in doubt has no response
+    /// to say so, and the node that expires a key may have a higher minimum than the one that has
+    /// responded.
+    pub raised_ttl_ns: i64,
     /// The largest offset that each clock fault has reached.
     skews: Vec<(Period, i64)>,
     /// Sorted and disjoint.
@@ -173,6 +177,7 @@ impl Lifetimes {
         });
         Lifetimes {
             tolerance: events.tolerance,
+            raised_ttl_ns: calls.raised_ttl_ns,
             skews: skews.collect(),
             disturbances,
         }
@@ -200,7 +205,8 @@ impl Lifetimes {
     /// The earliest and the latest end of a lifetime that has begun within `written`.
     pub fn ends_ns(&self, written: Period, ttl_ns: i64) -> (i64, i64) {
         let (from, to) = written;
-        let latest = self.latest_ns(to, ttl_ns);
+        let longest_ns = ttl_ns.max(self.raised_ttl_ns);
+        let latest = self.latest_ns(to, longest_ns);
         // Until then, a node may read its clock to compute the deadline.
         let stamped_by = match self.tolerance.after_faults {
             AfterFaults::Renewed => latest,
@@ -208,7 +214,10 @@ impl Lifetimes {
         };
         let (behind, ahead) = self.offsets_ns((from, stamped_by));
         let earliest = self.earliest_ns(from, ttl_ns.saturating_add(behind));
-        (earliest, self.latest_ns(to, ttl_ns.saturating_add(ahead)))
+        (
+            earliest,
+            self.latest_ns(to, longest_ns.saturating_add(ahead)),
+        )
     }
 
     fn earliest_ns(&self, written: i64, ttl_ns: i64) -> i64 {

@@ -100,6 +100,26 @@ const LATE: &str = "Key outlived its lifetime";
 const DECLINED: &str = "fail :error :declined";
 
 #[test]
+fn a_key_may_have_any_lifetime_that_the_store_has_granted() {
+    let granted = |result: &str| {
+        let mut history = History::expiring("on-time");
+        let (_, completion) = history.0.last_mut().unwrap();
+        *completion = completion.replace("[1 2]", result);
+        history
+    };
+    granted("[1 2 5]").must_stay_until(2900);
+    granted("[1 2 5]").may_stay_until(6100);
+    granted("[1 2 1]").must_stay_until(1900);
+    granted("[1 2 1]").may_stay_until(2100);
+    granted("[1 5]").may_stay_until(3100);
+    let in_doubt = granted("[1 2 5]").call((2000, 2001), "info", PUT_WITH_TTL, "[3 1]");
+    in_doubt.read(2010, "3").read(7100, "3").is(VALID);
+    in_doubt.read(2010, "3").read(7120, "3").is(LATE);
+    let longer = granted("[1 2 5]").ok(2000, PUT_WITH_TTL, "[1 6]");
+    longer.may_stay_until(8100);
+}
+
+#[test]
 fn a_key_expires_within_the_tolerance() {
     let history = History::expiring("on-time");
     history.must_stay_until(2900);
