@@ -21,10 +21,14 @@ const READS: [(&str, &str, &[&str]); 7] = [
 const NEEDS_CLOCK: &str = "these depend on the clock; see `clock-steps-ms` in the manual";
 
 pub async fn of_redis(url: &str) -> Result<Draft, String> {
-    let (all, mut draft) = (commands(url).await?, Draft::default());
+    Ok(of_commands(&commands(url).await?))
+}
+
+fn of_commands(all: &[Command]) -> Draft {
+    let mut draft = Draft::default();
     draft.client = "client = \"resp\"".to_owned();
     let mut by_group = BTreeMap::<&str, Vec<Entry>>::new();
-    for command in &all {
+    for command in all {
         let (name, off) = (&*command.name, obstacle(command));
         let mut writer = Writer {
             draft: &mut draft,
@@ -39,7 +43,7 @@ pub async fn of_redis(url: &str) -> Result<Draft, String> {
         }
         let entry = if command.is("denyoom") { entry.with("weight", 3) } else { entry };
         by_group.entry(&command.group).or_default().push(entry);
-        if let Some(arguments) = as_read(command, &all) {
+        if let Some(arguments) = as_read(command, all) {
             let read = Entry::new(format!("{words} {}{arguments}", draft.key()));
             draft
                 .dump
@@ -68,7 +72,7 @@ pub async fn of_redis(url: &str) -> Result<Draft, String> {
             .push(Entry::new(format!("{{{rule}}}")).with("weight", 6));
         draft.per_group.push(Entry::new(rule));
     }
-    Ok(draft)
+    draft
 }
 
 impl Command {
@@ -81,14 +85,16 @@ impl Command {
 fn as_read(command: &Command, all: &[Command]) -> Option<&'static str> {
     let known = READS.iter().find(|it| it.2.contains(&&*command.group));
     let is_shown = known.is_some_and(|read| all.iter().any(|it| it.name == read.0));
-    let needs_only_key = command
-        .arguments
-        .iter()
-        .filter(|it| !it.is_optional)
-        .count()
-        == 1;
+    let required = command.arguments.iter().filter(|it| !it.is_optional);
+    let guessed = match Vec::from_iter(required)[..] {
+        [_key] => Some(""),
+        [_key, from, to] if has(&from.name, "start from") && has(&to.name, "end stop to") => {
+            Some(if from.kind == "integer" { " 0 99" } else { " - +" })
+        }
+        _ => None,
+    };
     let own = READS.iter().find(|it| it.0 == command.name).map(|it| it.1);
-    own.or((!is_shown && needs_only_key && command.is("readonly")).then_some(""))
+    own.or(guessed.filter(|_| !is_shown && command.is("readonly")))
 }
 
 fn any(all: &[Argument], is_meant: fn(&Argument) -> bool) -> bool {
@@ -117,6 +123,9 @@ fn obstacle(command: &Command) -> Option<&'static str> {
         Some(guesses::HAS_NO_KEY)
     // An id is random only if the request leaves it to the server.
     } else if command.is("nondeterministic_output") && !any(arguments, |it| it.token == "*")
+        // Modules often lack that flag.
+        || command.name.contains("RAND")
+        || has(&command.summary, "random randomly")
         || has(&command.name, "info xinfo debug object")
     {
         Some("these give random responses, or describe the server's internals")
@@ -240,5 +249,51 @@ impl Writer<'_> {
             }
             _ => "{1..2}".to_owned(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each argument after the key is `NAME:TYPE`.
+    fn read(name: &str, summary: &str, arguments: &str) -> Command {
+        let arguments = ["key:key"].into_iter().chain(arguments.split_whitespace());
+        let argument = |(name, kind): (&str, &str)| Argument {
+            name: name.to_owned(),
+            kind: kind.to_owned(),
+            ..Argument::default()
+        };
+        Command {
+            name: name.to_owned(),
+            summary: summary.to_owned(),
+            group: "shelf".to_owned(),
+            flags: vec!["readonly".to_owned()],
+            arguments: arguments
+                .filter_map(|text| text.split_once(':'))
+                .map(argument)
+                .collect(),
+        }
+    }
+
+    #[test]
+    fn the_dump_reads_the_ranges_of_a_new_type_and_nothing_random() {
+        let draft = of_commands(&[
+            read("SHLEN", "", ""),
+            read("SHRANDITEM", "", ""),
+            read("SHPICK", "Returns a random item.", ""),
+            read("SHSLICE", "", "start:integer end:integer"),
+            read("SHBETWEEN", "", "fromName:string toName:string"),
+            read("SHDISTANCE", "", "one:string other:string"),
+        ]);
+        let file: toml::Table = draft.text("api").parse().unwrap();
+        let dump = file["workload"]["api"]["grammar"]["dump"]
+            .as_array()
+            .unwrap();
+        let dump = Vec::from_iter(dump.iter().filter_map(toml::Value::as_str));
+        assert_eq!(
+            dump,
+            ["SHLEN {key}", "SHSLICE {key} 0 99", "SHBETWEEN {key} - +"]
+        );
     }
 }

@@ -15,6 +15,7 @@ const DEFAULT_PORT: u16 = 6379;
 pub struct Command {
     /// In capitals. A subcommand follows its command after a space.
     pub name: String,
+    pub summary: String,
     /// Its data type or area, such as `list` or `server`.
     pub group: String,
     /// Its flags, ACL categories and tips, such as `readonly`, `@dangerous` and
@@ -113,6 +114,7 @@ fn add_commands(docs: &Reply, all: &mut BTreeMap<String, Command>) {
             let module = field(&pair[1], "module").text().map(str::to_owned);
             let command = Command {
                 name: name.clone(),
+                summary: text(field(&pair[1], "summary")),
                 group: module.unwrap_or_else(|| text(field(&pair[1], "group"))),
                 flags: items(field(&pair[1], "doc_flags"))
                     .iter()
