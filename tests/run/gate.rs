@@ -14,6 +14,7 @@ pub const TESTS: &[Test] = tests![
     pod_journals_are_read_from_logs,
     only_unexpected_results_fail_a_gate_and_are_kept,
     a_journal_survives_its_pod,
+    an_unreadable_pod_hides_no_finding_and_lets_no_gate_pass,
     a_slurm_job_is_followed_on_its_own_cluster,
     dead_workers_are_reported_with_their_output,
     [nightly]
@@ -133,6 +134,21 @@ fn pod_journals_are_read_from_logs() -> Outcome {
     assert!(ended.stderr.contains("[2/2] as expected"), "{ended}");
     let created = fs::read_to_string(lab.path("created")).unwrap();
     assert!(created.contains(r#""completions": 2"#), "{created}");
+    Ok(())
+}
+
+fn an_unreadable_pod_hides_no_finding_and_lets_no_gate_pass() -> Outcome {
+    let lab = Lab::new()?;
+    let down = "'logs pod-1') echo 'its machine is down' >&2; exit 1 ;;\ncreate*)";
+    stand_in(&lab, "kubectl", &KUBECTL.replace("create*)", down));
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_faultbench"), lab.path("faultbench")).unwrap();
+    let args = ["--on=kubernetes", "--workers=2", "--image=faultbench"];
+    let bug_unknown = GATE.replace("expect = 'wrong-total'", "");
+    for (text, code) in [(&*bug_unknown, 1), (GATE, 4)] {
+        let ended = gate(&lab, text, &args);
+        assert_eq!(ended.code, Some(code), "{ended}");
+        assert!(ended.stderr.contains("its machine is down"), "{ended}");
+    }
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::cli::{CommandResult, Failure, matrix};
 use crate::series::gate::engine::submission::Submission;
-use crate::series::gate::engine::{Engine, Job, Progress};
+use crate::series::gate::engine::{Engine, Fetched, Job, Progress};
 use crate::series::gate::journal::Reader;
 use crate::series::gate::shard::Shard;
 use crate::series::record::Record;
@@ -23,6 +23,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(15);
 /// How many polls of the scheduler may fail in a row before faultbench says so, and gives up.
 const FAILED_POLLS_QUIET_MAX: u32 = 2;
 const FAILED_POLLS_MAX: u32 = 60;
+
+/// How often to try again for the results of a worker, once the job has ended.
+const REREADS_MAX: u32 = 5;
 
 /// The number of log lines to show for a worker that ended early.
 const LOG_TAIL_LINES: usize = 5;
@@ -219,25 +222,37 @@ impl<'a> Running<'a> {
     pub fn follow(&self, mut take: impl FnMut(Record)) -> Result<(), Failure> {
         let (id, folder) = (&self.submission.id, &self.job.folder);
         let (mut reader, mut warnings) = (Reader::new(folder), Warnings::default());
-        let (mut failed_polls, mut looked) = (0, Instant::now());
+        let (mut failed_polls, mut rereads, mut looked) = (0, 0, Instant::now());
         loop {
             // Poll first and read afterwards. The reverse order could miss the job's last records.
             let polled = self.engine.is_over(id).and_then(|over| {
-                let notes = self.engine.fetch(id, self.job)?;
+                let Fetched { notes, unread } = self.engine.fetch(id, self.job)?;
                 notes.iter().for_each(|it| warnings.say(it, it));
-                Ok(over)
+                Ok((over, unread))
             });
             let records = reader.new_records();
             let records = records.map_err(|error| matrix::broken(folder, error))?;
             records.into_iter().for_each(&mut take);
-            let is_over = polled == Ok(true);
+            let is_over = matches!(polled, Ok((true, _)));
             if is_over || looked.elapsed() >= PROGRESS_INTERVAL {
                 self.look(&mut warnings, is_over)?;
                 looked = Instant::now();
             }
             match polled {
-                Ok(true) => return self.save(true),
-                Ok(false) => failed_polls = 0,
+                Ok((true, unread)) if unread.is_empty() => return self.save(true),
+                Ok((true, unread)) if rereads == REREADS_MAX => {
+                    for problem in unread {
+                        warnings.say(&problem, &format!("{problem}; --resume tries again"));
+                    }
+                    return Ok(());
+                }
+                Ok((_, unread)) => {
+                    if let Some(problem) = unread.first().filter(|_| !is_over) {
+                        warnings.say("unread", &format!("{problem}; trying again"));
+                    }
+                    rereads += u32::from(is_over);
+                    failed_polls = 0;
+                }
                 Err(problem) if failed_polls == FAILED_POLLS_MAX => {
                     return Err(Failure::harness(format!(
                         "{problem}; use --resume to reattach"

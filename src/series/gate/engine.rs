@@ -80,6 +80,14 @@ pub struct Progress {
     pub losses: Vec<String>,
 }
 
+/// What a download of the workers' results has to report.
+#[derive(Debug, Default)]
+pub struct Fetched {
+    pub(crate) notes: Vec<String>,
+    /// For each worker whose results exist but have not arrived, the reason.
+    pub(crate) unread: Vec<String>,
+}
+
 /// Why a worker has not started.
 #[derive(Debug)]
 pub struct Obstacle {
@@ -110,9 +118,9 @@ pub trait Engine {
     fn is_over(&self, id: &str) -> Result<bool, String>;
 
     /// Downloads the workers' journals and saved runs, unless they are in a shared directory.
-    /// Returns notes for the user.
-    fn fetch(&self, _id: &str, _job: &Job) -> Result<Vec<String>, String> {
-        Ok(Vec::new())
+    /// A worker that cannot be read does not keep the others from being read.
+    fn fetch(&self, _id: &str, _job: &Job) -> Result<Fetched, String> {
+        Ok(Fetched::default())
     }
 
     fn progress(&self, _id: &str) -> Result<Progress, String> {

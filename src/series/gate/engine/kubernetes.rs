@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Engine, Job, Progress, ask};
+use super::{Engine, Fetched, Job, Progress, ask};
 use crate::series::gate::journal::Folder;
 use obstacles::items;
 
@@ -25,6 +25,9 @@ const OVERLAP_S: u64 = 60;
 /// Separates the objects of a YAML stream.
 const SEPARATOR: &str = "---\n";
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
+
+/// The first version that knows `backoffLimitPerIndex`, and labels each pod with its index.
+const OLDEST_VERSION: &str = "1.28";
 
 pub struct Kubernetes;
 
@@ -43,7 +46,7 @@ impl Engine for Kubernetes {
     /// Creates the job first, so that it can own its files, which are then deleted with it.
     fn submit(&self, described: &str) -> Result<String, String> {
         let create = |option, text| ask("kubectl", &["create", option, "--filename=-"], text);
-        create("--dry-run=server", described)?;
+        create("--dry-run=server", described).map_err(with_oldest_version)?;
         let stream = described.strip_prefix(SEPARATOR).unwrap_or(described);
         let mut objects = Vec::from_iter(stream.split(&format!("\n{SEPARATOR}")));
         let job = objects.pop().unwrap_or_default();
@@ -90,11 +93,11 @@ impl Engine for Kubernetes {
         }))
     }
 
-    fn fetch(&self, id: &str, job: &Job) -> Result<Vec<String>, String> {
-        let mut notes = Vec::new();
+    fn fetch(&self, id: &str, job: &Job) -> Result<Fetched, String> {
+        let mut fetched = Fetched::default();
         for pod in items(&pods(id)?) {
-            let partial = fetch_from(pod, id, job)?;
-            notes.extend(partial.iter().map(|dir| {
+            let partial = fetch_from(pod, id, job).map_err(|problem| fetched.unread.push(problem));
+            fetched.notes.extend(partial.iter().flatten().map(|dir| {
                 format!(
                     "{} lacks files that did not fit into its pod's log; with --claim, the volume \
                      has all of them",
@@ -102,7 +105,7 @@ impl Engine for Kubernetes {
                 )
             }));
         }
-        Ok(notes)
+        Ok(fetched)
     }
 
     fn progress(&self, id: &str) -> Result<Progress, String> {
@@ -140,6 +143,14 @@ impl Engine for Kubernetes {
     }
 }
 
+fn with_oldest_version(refusal: String) -> String {
+    if refusal.contains("unknown field") {
+        format!("{refusal}. faultbench needs Kubernetes {OLDEST_VERSION} or later")
+    } else {
+        refusal
+    }
+}
+
 /// Copies a pod's results if that is due. Once it has ended, returns its runs that lack files.
 fn fetch_from(pod: &Value, id: &str, job: &Job) -> Result<Vec<PathBuf>, String> {
     let (metadata, phase) = (&pod["metadata"], &pod["status"]["phase"]);
@@ -157,11 +168,10 @@ fn fetch_from(pod: &Value, id: &str, job: &Job) -> Result<Vec<PathBuf>, String> 
     let since = age.filter(|_| !has_ended);
     let since = since.map(|age| format!("--since={}s", age.as_secs() + OVERLAP_S));
     let args = Vec::from_iter(["logs", name].into_iter().chain(since.as_deref()));
+    let is_last = phase == "Succeeded" || pod["status"]["reason"] == "DeadlineExceeded";
     let log = match ask("kubectl", &args, "") {
         Ok(log) => log,
-        Err(problem) if phase == "Succeeded" || problem.contains("(Forbidden)") => {
-            return Err(problem);
-        }
+        Err(problem) if is_last || problem.contains("(Forbidden)") => return Err(problem),
         // An evicted pod has no log. Its replacement repeats the missing runs.
         Err(_) => return Ok(Vec::new()),
     };

@@ -66,7 +66,7 @@ pub(super) fn objects(job: &Job) -> Result<Vec<Value>, String> {
             "parallelism": count,
             "activeDeadlineSeconds": deadline_s(job) + deadline_s(job).min(PODS_END_EARLIER_BY_S),
             "backoffLimitPerIndex": RETRIES,
-            // A fallback for Kubernetes before 1.29, which ignores the per-index limit.
+            // For Kubernetes 1.28, which by default ignores the limit for each index.
             "backoffLimit": (RETRIES as usize + 1) * count,
             "template": {"metadata": {"labels": metadata["labels"]}, "spec": pod(job, &name)?}
         }

@@ -17,10 +17,11 @@ use crate::text::file::replace;
 use crate::text::json;
 
 const RUN: &str = "faultbench-run ";
+pub(super) const RECORDS: &str = "faultbench-records ";
 const END: &str = "faultbench-end ";
 
-/// The most that one run may unpack to, in bytes.
-const RUN_BYTES_MAX: u64 = 4 << 30;
+/// The most that one run, or the records of a shard, may unpack to, in bytes.
+const UNPACKED_BYTES_MAX: u64 = 4 << 30;
 
 /// A run that has arrived only in part has this file.
 const PART_FILE: &str = "incomplete.txt";
@@ -49,10 +50,14 @@ pub(super) fn copy(log: &str, journal: &Path, store: &Path) -> io::Result<Copied
                 .trim()
                 .parse()
                 .is_ok_and(|it: usize| known.len() >= it);
-        } else if let Some(record) = moved_record(line, store)
-            && known.insert(record.clone())
-        {
-            all.extend([&record, "\n"]);
+        } else {
+            let unpacked = line.strip_prefix(RECORDS).map(unpacked_records);
+            let lines = unpacked.as_deref().unwrap_or(line).lines();
+            for record in lines.filter_map(|line| moved_record(line, store)) {
+                if known.insert(record.clone()) {
+                    all.extend([&record, "\n"]);
+                }
+            }
         }
     }
     // Write atomically, so that an interruption cannot leave half a record.
@@ -65,7 +70,19 @@ pub(super) fn copy(log: &str, journal: &Path, store: &Path) -> io::Result<Copied
 
 /// Whether the line is meant for people.
 pub(super) fn is_output(line: &str) -> bool {
-    !line.starts_with(RUN) && !line.starts_with(END) && json::from_str::<Record>(line).is_err()
+    ![RUN, RECORDS, END]
+        .iter()
+        .any(|start| line.starts_with(start))
+        && json::from_str::<Record>(line).is_err()
+}
+
+/// As much as can be read. The count at the shard's end shows whether any record is missing.
+pub(super) fn unpacked_records(text: &str) -> String {
+    let (packed, mut records) = (STANDARD.decode(text).unwrap_or_default(), Vec::new());
+    let _ = GzDecoder::new(&packed[..])
+        .take(UNPACKED_BYTES_MAX)
+        .read_to_end(&mut records);
+    String::from_utf8_lossy(&records).into_owned()
 }
 
 /// The record, with the paths that its runs have on this machine.
@@ -125,7 +142,7 @@ fn unpack(line: &str, store: &Path) -> io::Result<Option<PathBuf>> {
         fs::write(&note, PART_TEXT)?;
     }
     if !archive.is_empty() {
-        let files = GzDecoder::new(&archive[..]).take(RUN_BYTES_MAX);
+        let files = GzDecoder::new(&archive[..]).take(UNPACKED_BYTES_MAX);
         // The note stays if the files are damaged or too large, and the records still arrive.
         let is_unpacked = tar::Archive::new(files).unpack(&dir).is_ok();
         if is_unpacked && is_whole && note.exists() {

@@ -1,9 +1,14 @@
 //! Tests of the job, of the pods' script with its reader, and of the causes of waiting.
 
+use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use rand::{RngCore, SeedableRng};
 
 use super::*;
@@ -75,9 +80,18 @@ fn only_a_secret_holds_the_values_of_secrets() {
     assert_eq!(Vec::from_iter(holders.map(|it| &it["kind"])), ["Secret"]);
 }
 
+/// Stands in a log for a wait that is long enough for the kubelet to rotate it.
+const ROTATION: &str = "rotation";
+
 /// Runs the pods' script on a shard that has saved one run, with so many bytes of a node's data.
 /// Returns its log as it would be in a pod.
 fn log_of_a_shard(data_bytes: usize) -> String {
+    log_of_a_worker(data_bytes, "", 0)
+}
+
+/// The worker ends with the command `last`, and the script with this exit code.
+fn log_of_a_worker(data_bytes: usize, last: &str, code: i32) -> String {
+    let worker = format!("#!/bin/sh\necho \"$@\"\n{last}");
     let pod = tempfile::tempdir().unwrap();
     let (root, shard) = (pod.path(), pod.path().join("faultbench-job/2"));
     let run = shard.join("raft-set/today-1");
@@ -97,14 +111,17 @@ fn log_of_a_shard(data_bytes: usize) -> String {
             &[lines[0].as_bytes(), b"{\"ca"].concat(),
         ),
         (shard.join("gate/g/2of2-2.jsonl"), lines[1].as_bytes()),
-        (root.join("faultbench"), b"#!/bin/sh\necho \"$@\""),
+        (root.join("faultbench"), worker.as_bytes()),
     ] {
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, bytes).unwrap();
     }
     // A child of another test may still hold a file that was just written, so run a copy.
     fs::set_permissions(root.join("faultbench"), fs::Permissions::from_mode(0o755)).unwrap();
-    let script = "mkdir bin; cp faultbench bin; PATH=$PWD/bin:$PATH\n".to_owned();
+    let script = format!(
+        "mkdir bin; cp faultbench bin; PATH=$PWD/bin:$PATH
+        sleep() {{ if [ $1 = 10 ]; then echo {ROTATION}; else touch waited; command sleep 0.1; fi; }}\n"
+    );
     let ended = Command::new("sh")
         .args(["-c", &(script + include_str!("worker.sh")), "sh"])
         .args([root.join("faultbench-job"), "2".into(), "gate".into()])
@@ -112,9 +129,20 @@ fn log_of_a_shard(data_bytes: usize) -> String {
         .current_dir(root)
         .output()
         .unwrap();
-    assert!(ended.status.success(), "{ended:?}");
+    assert_eq!(ended.status.code(), Some(code), "{ended:?}");
     let log = String::from_utf8(ended.stdout).unwrap();
-    log.replace(root.to_str().unwrap(), "/store")
+    let moved = |text: &str| text.replace(root.to_str().unwrap(), "/store");
+    let line = |line: &str| {
+        let Some(packed) = line.strip_prefix(results::RECORDS) else {
+            return moved(line) + "\n";
+        };
+        let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
+        let records = moved(&results::unpacked_records(packed));
+        packer.write_all(records.as_bytes()).unwrap();
+        let packed = STANDARD.encode(packer.finish().unwrap());
+        format!("{}{packed}\n", results::RECORDS)
+    };
+    log.lines().map(line).collect()
 }
 
 fn saved_run(journal: &Path) -> PathBuf {
@@ -130,7 +158,7 @@ fn records_and_runs_arrive_once_and_a_gap_in_the_log_is_noticed() {
     let output = Vec::from_iter(log.lines().filter(|it| results::is_output(it)));
     assert!(output[0].ends_with("--shard 2/2"), "{output:?}");
     let journal = store.path().join("pod.jsonl");
-    let rotated = Vec::from_iter(log.lines().skip(log.lines().count() - 2)).join("\n");
+    let rotated = Vec::from_iter(log.lines().skip(log.lines().count() - 1)).join("\n");
     for (log, is_whole) in [(&log[..9], false), (&log, true), (&rotated, true)] {
         let copied = results::copy(log, &journal, store.path()).unwrap();
         assert_eq!((copied.is_whole, copied.partial.len()), (is_whole, 0));
@@ -140,6 +168,29 @@ fn records_and_runs_arrive_once_and_a_gap_in_the_log_is_noticed() {
     assert_eq!(fs::read(run.join("nodes/n1/data/log")).unwrap().len(), 1000);
     let late = results::copy(&rotated, &store.path().join("late.jsonl"), store.path());
     assert!(!late.unwrap().is_whole);
+}
+
+#[test]
+fn a_stopped_pod_has_all_results_before_and_after_a_rotation() {
+    let stop = "until [ -e waited ]; do sleep 0.05; done; kill $PPID; exec sleep 600";
+    let log = log_of_a_worker(1000, stop, 143);
+    for part in <[&str; 2]>::from(log.split_once(&format!("\n{ROTATION}\n")).unwrap()) {
+        let store = tempfile::tempdir().unwrap();
+        let journal = store.path().join("pod.jsonl");
+        assert!(
+            results::copy(part, &journal, store.path())
+                .unwrap()
+                .is_whole
+        );
+        assert!(saved_run(&journal).join("nodes/n1/data/log").exists());
+    }
+}
+
+#[test]
+fn a_cluster_that_is_too_old_is_told_so() {
+    let refusal = r#"strict decoding error: unknown field "spec.backoffLimitPerIndex""#;
+    assert!(with_oldest_version(refusal.to_owned()).ends_with("Kubernetes 1.28 or later"));
+    assert_eq!(with_oldest_version("forbidden".to_owned()), "forbidden");
 }
 
 #[test]

@@ -3,7 +3,8 @@
 #
 # The pod's log is the only way out. It gets faultbench's output, each record of the journal, and
 # each saved run as an archive on one line. Only this shell prints, so that no two lines mix. The
-# kubelet rotates a log at 10 MiB, so the results are printed again at the end, within that size.
+# kubelet drops the earlier part of a running pod's log once that has 10 MiB. So all results are
+# printed again, compressed, and the pod then ends at once.
 
 part=$((JOB_COMPLETION_INDEX + 1))
 # A volume outlives its jobs, so each job has its own directory, even if its name is used again.
@@ -79,7 +80,9 @@ all_results() {
         send "$run" $((room / left))
         left=$((left - 1))
     done <"$work/runs"
-    cat "$work/journal"
+    printf 'faultbench-records '
+    gzip <"$work/journal" | base64 | tr -d '\n'
+    echo
     echo "faultbench-end $(sort -u "$work/journal" | wc -l)"
 }
 
@@ -97,13 +100,14 @@ code=$?
 if [ $code = 254 ] && [ -f /dev/termination-log ]; then tail -n 5 "$work/output" >/dev/termination-log; fi
 echo >>"$work/output"
 report_news
-# In one piece, because the log is not rotated once the pod has ended.
 all_results >"$work/results"
-cat "$work/results"
+exec 3<"$work/results" 4<"$work/results"
 rm -rf "$work"
 if [ $stopped = yes ]; then
     # A deleted pod takes its log with it, so whoever follows the job needs a moment to read it.
+    cat <&3
     sleep 10
-    exit 143
+    code=143
 fi
+cat <&4
 exit $code
