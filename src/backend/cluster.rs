@@ -17,6 +17,7 @@ mod first_start;
 pub mod hosts;
 pub mod log;
 mod member;
+mod mistakes;
 pub(super) mod modes;
 mod network;
 mod nodes;

@@ -9,7 +9,7 @@ use super::live_run::LiveRun;
 use super::{CommandResult, Failure, print_json};
 use crate::backend::control;
 use crate::backend::control::faults::{Answer, Question};
-use crate::runner::demands::{Course, Unmet};
+use crate::runner::demands::{Asker, Course, Unmet};
 use crate::text::duration;
 use crate::verdict::Exit;
 
@@ -108,9 +108,14 @@ struct Common {
 }
 
 pub fn main(args: FaultArgs) -> CommandResult {
+    let variable = |name| std::env::var(name).ok();
+    let asker = Asker {
+        seed: variable("FAULTBENCH_SEED").and_then(|seed| seed.parse().ok()),
+        worker: variable("PYTEST_XDIST_WORKER"),
+    };
     let (question, common) = match args.command {
-        FaultCommand::Start { fault, common } => (Question::Start(fault), common),
-        FaultCommand::End { number, common } => (Question::End(number), common),
+        FaultCommand::Start { fault, common } => (Question::Start(fault, asker), common),
+        FaultCommand::End { number, common } => (Question::End(number, asker), common),
         FaultCommand::Fired {
             number,
             within,

@@ -114,6 +114,11 @@ impl CpuUse {
     }
 }
 
+/// A test command has failed for a reason that lies in its own set-up. The text continues a
+/// sentence about the command.
+#[derive(Debug, Clone)]
+pub struct Mistake(pub(crate) String);
+
 /// One start of a test command.
 #[derive(Debug, Clone, Copy)]
 pub struct TestRun<'a> {
@@ -256,8 +261,13 @@ pub trait System: Send + Sync {
 
     /// Runs a command of the plan's suite, and kills it if `kill` resolves first. A command that
     /// exits with an error is declined, and one that was killed has an unknown outcome.
-    fn run_test<'a>(&'a self, _: TestRun<'a>, _kill: BoxFuture<'a, ()>) -> BoxFuture<'a, Outcome> {
-        Box::pin(async { Outcome::ClientBroken("test commands need a local cluster".to_owned()) })
+    fn run_test<'a>(
+        &'a self,
+        _: TestRun<'a>,
+        _kill: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, Result<Outcome, Mistake>> {
+        let problem = "test commands need a local cluster";
+        Box::pin(async { Ok(Outcome::ClientBroken(problem.to_owned())) })
     }
 
     /// Waits until all nodes agree on the leader. Until they do, the final reads could see a state

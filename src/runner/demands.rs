@@ -25,7 +25,20 @@ const CLOSED: &str = "faults can be asked for only during the load, or of a clus
 
 /// Where requests arrive from other threads.
 #[derive(Default)]
-pub struct Desk(Mutex<Option<Arc<Demands>>>);
+pub struct Desk {
+    demands: Mutex<Option<Arc<Demands>>>,
+    /// The seeds of the test commands that are running.
+    running: Mutex<Vec<u64>>,
+}
+
+/// The test that asks, as its environment shows it. The default is a user, or the only test.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Asker {
+    /// Each execution of a test command has its own.
+    pub seed: Option<u64>,
+    /// The name of one of its parallel processes.
+    pub worker: Option<String>,
+}
 
 /// Takes requests until it is closed or dropped.
 pub(crate) struct Open {
@@ -54,6 +67,7 @@ pub(crate) struct Demands {
 #[derive(Clone)]
 struct Asked {
     planned: PlannedFault,
+    by: Asker,
     end: Arc<Stopper>,
     stage: watch::Receiver<Stage>,
 }
@@ -90,6 +104,23 @@ pub(crate) enum Course {
 }
 
 impl Desk {
+    /// Counts the test command with this seed as running, for as long as the work takes.
+    pub(crate) async fn during_test<T>(&self, seed: u64, work: impl Future<Output = T>) -> T {
+        self.running.lock().push(seed);
+        let done = work.await;
+        self.running.lock().retain(|other| *other != seed);
+        done
+    }
+
+    /// Whether `owner` is another test than `asker`, and runs beside it.
+    fn are_parallel(&self, asker: &Asker, owner: &Asker) -> bool {
+        asker != owner
+            && ![asker, owner].contains(&&Asker::default())
+            && owner
+                .seed
+                .is_none_or(|seed| self.running.lock().contains(&seed))
+    }
+
     /// Does the work on the run's own threads, which are in the clients' network.
     pub(crate) fn ask<T, F>(&self, work: impl FnOnce(Arc<Demands>) -> F) -> Result<T, Unmet>
     where
@@ -97,7 +128,7 @@ impl Desk {
         F: Future<Output = Result<T, Unmet>> + Send + 'static,
     {
         let closed = || Unmet::Refused(CLOSED.to_owned());
-        let demands = self.0.lock().clone().ok_or_else(closed)?;
+        let demands = self.demands.lock().clone().ok_or_else(closed)?;
         let work = work(Arc::clone(&demands));
         let (sender, answer) = std::sync::mpsc::channel();
         demands.runtime.clone().spawn(async move {
@@ -125,7 +156,7 @@ impl Open {
             closer,
             closed,
         });
-        *desk.0.lock() = Some(Arc::clone(&demands));
+        *desk.demands.lock() = Some(Arc::clone(&demands));
         Some(Open { demands })
     }
 
@@ -149,7 +180,7 @@ impl Open {
     fn end_all(&self) -> Vec<Asked> {
         let demands = &self.demands;
         if let Some(desk) = demands.context.system.desk() {
-            *desk.0.lock() = None;
+            *desk.demands.lock() = None;
         }
         demands.closer.request();
         let all = demands.faults.lock().take().unwrap_or_default();
@@ -226,6 +257,7 @@ impl Demands {
     /// and a number.
     pub async fn start(
         &self,
+        by: Asker,
         plan: impl FnOnce(&Plan, &[Fault], u32) -> Result<PlannedFault, String>,
     ) -> Result<FaultState, Unmet> {
         let asked = {
@@ -243,7 +275,7 @@ impl Demands {
                 .filter(|it| matches!(*it.stage.borrow(), Stage::Active(_)));
             let active = Vec::from_iter(active.map(|it| it.planned.fault.clone()));
             let planned = plan(&self.context.plan, &active, last.unwrap_or(0) + 1);
-            let asked = self.begin(planned.map_err(Unmet::Refused)?);
+            let asked = self.begin(planned.map_err(Unmet::Refused)?, by);
             faults.push(asked.clone());
             asked
         };
@@ -251,7 +283,7 @@ impl Demands {
         self.unless_skipped(&asked.planned, &stage)
     }
 
-    fn begin(&self, planned: PlannedFault) -> Asked {
+    fn begin(&self, planned: PlannedFault, by: Asker) -> Asked {
         let (end, told) = stop_pair();
         let (stage, heard) = watch::channel(Stage::Due);
         // An election may be in progress. Any other obstacle would last.
@@ -273,16 +305,21 @@ impl Demands {
         });
         Asked {
             planned,
+            by,
             end: Arc::new(end),
             stage: heard,
         }
     }
 
-    /// Ends one fault, or all that are left.
-    pub async fn end(&self, id: Option<u32>) -> Result<Vec<FaultState>, Unmet> {
+    /// Ends one fault, or all that are left except those of parallel tests.
+    pub async fn end(&self, id: Option<u32>, by: &Asker) -> Result<Vec<FaultState>, Unmet> {
+        let desk = self.context.system.desk();
+        let is_due = |asked: &Asked| {
+            !asked.is_over() && !desk.is_some_and(|desk| desk.are_parallel(by, &asked.by))
+        };
         let ended = match id {
             Some(id) => vec![self.find(id)?],
-            None => self.all().into_iter().filter(|it| !it.is_over()).collect(),
+            None => self.all().into_iter().filter(is_due).collect(),
         };
         ended.iter().for_each(|it| it.end.request());
         let mut states = Vec::new();

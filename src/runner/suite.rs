@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use faultbench_checkers::check::suite::{SKIPPED, TIMED_OUT};
+use faultbench_checkers::check::suite::{MISTAKE, SKIPPED, TIMED_OUT};
 use faultbench_workloads::suite::{Prefix, Suite, TestCommand};
 use faultbench_workloads::{Call, Failure, Outcome};
 use futures_util::future::BoxFuture;
@@ -18,7 +18,7 @@ use tokio::sync::{RwLock, watch};
 use tokio::time::{sleep, sleep_until};
 
 use super::RunContext;
-use super::client::{Client, TestRun};
+use super::client::{Client, Mistake, TestRun};
 use super::driver::{CallDriver, LateCall, LoadCall, LoadEnd};
 use super::health::HealthChecks;
 use super::recorder::Caller;
@@ -153,11 +153,11 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
     };
     tally.note_issued();
     match run(context, suite, *process, call, over).await {
-        Outcome::Ok(_) => {
+        Ok(Outcome::Ok(_)) => {
             tally.note_succeeded();
             turns.passed.lock().insert(call.f());
         }
-        Outcome::Fail(_) => {}
+        Ok(Outcome::Fail(_)) | Err(_) => {}
         _ => {
             turns.killed.lock().insert(call.f());
             *process = context.new_process();
@@ -171,11 +171,22 @@ async fn run_planned(context: &RunContext, commands: &Commands, planned: LoadCal
 /// Fails unless the first command, if there is one, passes.
 async fn run_first(context: &RunContext, suite: &Suite) -> Result<(), String> {
     match run_alone(context, suite, suite.find(|it| it == Prefix::First)).await {
-        None | Some((_, Outcome::Ok(_))) => Ok(()),
+        None | Some((_, Ok(Outcome::Ok(_)))) => Ok(()),
         Some(_) if context.stop.is_requested() => Ok(()),
-        Some((name, Outcome::Fail(failure))) => Err(format!("{name} {}", failure.reason())),
+        // No other command can run, and the store has not failed to start.
+        Some((name, Err(Mistake(why)))) => {
+            context.trouble.broken(format!("{name} {why}"));
+            until_aborted().await
+        }
+        Some((_, Ok(Outcome::ClientBroken(_)))) => until_aborted().await,
+        Some((name, Ok(Outcome::Fail(failure)))) => Err(format!("{name} {}", failure.reason())),
         Some((name, _)) => Err(format!("{name} {}", too_slow(context))),
     }
+}
+
+/// The runner drops its work once it hears of a broken client.
+async fn until_aborted<T>() -> T {
+    std::future::pending().await
 }
 
 fn note(context: &RunContext, event: &str, command: &str) {
@@ -204,7 +215,7 @@ async fn run_last(context: &RunContext, commands: &Commands) -> Option<LateCall>
         note(context, SKIPPED, &skipped.name);
     }
     let (name, outcome) = run_alone(context, suite, last.or_else(|| stand_in(commands))).await?;
-    let why = match outcome {
+    let why = match outcome.ok()? {
         Outcome::Ok(_) | Outcome::Fail(Failure::Declined(_)) => return None,
         _ if context.stop.is_requested() => return None,
         Outcome::Fail(failure) => format!("it could not start: {}", failure.reason()),
@@ -223,7 +234,7 @@ async fn run_alone<'a>(
     context: &RunContext,
     suite: &Suite,
     command: Option<&'a TestCommand>,
-) -> Option<(&'a str, Outcome)> {
+) -> Option<(&'a str, Result<Outcome, Mistake>)> {
     let setting = &context.plan.setting;
     let command = command.filter(|_| !context.stop.is_requested())?;
     let call = command.call(Seed(setting.seed).stream(&command.name, 0).random());
@@ -239,13 +250,13 @@ async fn run(
     process: i64,
     call: &Call,
     over: impl Future<Output = ()> + Send,
-) -> Outcome {
+) -> Result<Outcome, Mistake> {
     let (name, seed) = (call.f(), call.value().as_int().unwrap_or_default() as u64);
     let nodes = nodes(context, suite, name);
     let Some(&node) = nodes.get(seed as usize % nodes.len().max(1)) else {
         let problem = format!("the plan calls {name}, which no node of its suite has");
         context.trouble.broken(problem.clone());
-        return Outcome::ClientBroken(problem);
+        return Ok(Outcome::ClientBroken(problem));
     };
     let caller = Caller { process, node };
     context.recorder.invoke(caller, call);
@@ -256,15 +267,20 @@ async fn run(
             () = over => {}
         }
     });
-    let outcome = context
+    let ended = context
         .system
         .run_test(TestRun { node, name, seed }, kill)
         .await;
-    context.recorder.complete(caller, call, outcome.clone());
-    if let Outcome::ClientBroken(problem) = &outcome {
+    let outcome = ended.clone().unwrap_or_else(|Mistake(why)| {
+        let event = json!({ "command": name, "why": why });
+        context.recorder.events().write(MISTAKE, &event);
+        Outcome::Fail(Failure::Unavailable(why))
+    });
+    context.recorder.complete(caller, call, outcome);
+    if let Ok(Outcome::ClientBroken(problem)) = &ended {
         context.trouble.broken(problem.clone());
     }
-    outcome
+    ended
 }
 
 /// The nodes in which a command can run, or which it can be told to call.

@@ -8,13 +8,17 @@ use nix::sys::signal::Signal;
 use crate::blame::expect;
 use crate::faults::needs;
 use crate::lab::{self, Ended, Lab};
-use crate::real;
 use crate::trials::{Outcome, Test, skip, tests};
+use crate::{real, suites};
 
 pub const TESTS: &[Test] = tests![
     a_program_that_dies_in_a_fault_fails_the_run_and_leaves_nothing,
     [slow]
     the_binary_writes_the_pytest_fixture,
+    only_a_failed_test_of_pytest_is_a_violation,
+    parallel_tests_take_turns_with_the_fixture,
+    a_test_ends_no_fault_of_a_parallel_test,
+    a_mistake_in_a_test_command_is_neither_a_pass_nor_a_violation,
     a_program_starts_and_ends_faults,
     a_wait_outlasts_a_failover_that_has_begun,
     a_trigger_is_armed_and_fires,
@@ -46,12 +50,102 @@ fn the_binary_writes_the_pytest_fixture() -> Outcome {
     expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
     let test = "def test_it(cluster):\n    assert cluster.leader().name in cluster.nodes\n";
     fs::write(lab.path("test_it.py"), test).unwrap();
-    let run = script(&lab, &[PLAIN], "pytest -p no:faultbench test_it.py");
-    expect(&run, 0, "passed its tests");
+    for mode in ["prepend", "importlib"] {
+        let pytest = format!("pytest -p no:faultbench --import-mode={mode} test_it.py");
+        expect(&script(&lab, &[PLAIN], &pytest), 0, "passed its tests");
+    }
     fs::remove_dir_all(lab.path("faultbench")).unwrap();
     fs::write(lab.path("conftest.py"), "own").unwrap();
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "Add this line");
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "Add these lines");
     assert_eq!(fs::read(lab.path("conftest.py")).unwrap(), b"own");
+    Ok(())
+}
+
+fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
+    let lab = real::lab(&["pytest"])?;
+    for (test, options, exit, said) in [
+        ("def test_a(): pass", "--no-such-flag", 4, "called wrongly"),
+        ("def test_a(): pass", "-k other", 4, "found no tests"),
+        ("import no_such_module", "", 4, "could not load"),
+        ("def test_a(typo): pass", "", 4, "could not load"),
+        ("def test_a(): assert 0", "", 1, "failed a test command"),
+    ] {
+        fs::write(lab.path("test_a.py"), test).unwrap();
+        let pytest = format!("pytest {options} test_a.py");
+        expect(&script(&lab, &[PLAIN], &pytest), exit, said);
+    }
+    Ok(())
+}
+
+/// The second process has begun its test's set-up while the first has its turn.
+fn parallel_tests_take_turns_with_the_fixture() -> Outcome {
+    let lab = real::lab(&["pytest"])?;
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
+    let tests = "import os, time, pytest
+def test_first(cluster):
+    with cluster.fault('pause:n2'):
+        os.mkdir('paused')
+        while not os.path.exists('waiting'): time.sleep(0.05)
+        time.sleep(0.5)
+        os.rmdir('paused')
+def test_second(request):
+    while not os.path.exists('paused'): time.sleep(0.05)
+    os.mkdir('waiting')
+    request.getfixturevalue('cluster')
+    assert not os.path.exists('paused')";
+    fs::write(lab.path("test_a.py"), tests).unwrap();
+    let both = "pytest -p no:faultbench test_a.py::test_first &
+        pytest -p no:faultbench test_a.py::test_second; wait $!";
+    expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
+    Ok(())
+}
+
+fn a_test_ends_no_fault_of_a_parallel_test() -> Outcome {
+    let lab = Lab::new()?;
+    let workers = "PYTEST_XDIST_WORKER=gw0 faultbench fault start pause:n2
+        PYTEST_XDIST_WORKER=gw1 faultbench fault end --json > other
+        PYTEST_XDIST_WORKER=gw0 faultbench fault end --json > own";
+    expect(&script(&lab, &[PLAIN], workers), 0, "1 observed fault");
+    let ended = |file| {
+        let answer: serde_json::Value =
+            fs::read_to_string(lab.path(file)).unwrap().parse().unwrap();
+        answer["faults"].as_array().unwrap().len()
+    };
+    assert_eq!([ended("other"), ended("own")], [0, 1]);
+
+    let here = format!("set -e; cd '{}'", lab.path("").display());
+    let owner = format!(
+        "{here}; $FAULTBENCH_BINARY fault start pause:n1; touch paused
+        until [ -e asked ]; do sleep 0.05; done; $FAULTBENCH_BINARY fault end --json > owner"
+    );
+    let beside = format!(
+        "{here}; [ -e paused ] && mkdir once || exit 0
+        $FAULTBENCH_BINARY fault end --json > beside; touch asked"
+    );
+    let commands = [
+        ("singleton_driver_a", &*owner),
+        ("anytime_a", &beside),
+        ("finally_a", "true"),
+    ];
+    suites::write(&lab, suites::FOLDER, &commands);
+    let run = lab.run(&["--target=./t.toml", "--rate=10", "--time-limit=4s"]);
+    assert_eq!([ended("beside"), ended("owner")], [0, 1], "{run}");
+    Ok(())
+}
+
+fn a_mistake_in_a_test_command_is_neither_a_pass_nor_a_violation() -> Outcome {
+    for (name, exit) in [("first_b", 255), ("anytime_b", 4), ("finally_b", 4)] {
+        let lab = Lab::new()?;
+        let commands = [("parallel_driver_a", "true"), (name, "./no-such-program")];
+        suites::write(&lab, suites::FOLDER, &commands);
+        let run = lab.run(&["--target=./t.toml", "--rate=20", "--time-limit=1s"]);
+        expect(&run, exit, &format!("{name} could not start a program"));
+    }
+    let lab = Lab::new()?;
+    let commands = [("parallel_driver_a", "true"), ("first_b", "")];
+    suites::write(&lab, suites::FOLDER, &commands);
+    fs::write(lab.path("tests/first_b"), "#!/no/such/shell\n").unwrap();
+    expect(&lab.run(&["--target=./t.toml"]), 255, "a #! line");
     Ok(())
 }
 

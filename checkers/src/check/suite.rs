@@ -30,6 +30,9 @@ pub const SKIPPED: &str = "command-skipped";
 /// store.
 #[doc(hidden)]
 pub const UNMET: &str = "request-unmet";
+/// The `f` of the event about a command that has failed because of its own set-up.
+#[doc(hidden)]
+pub const MISTAKE: &str = "command-mistake";
 /// The figure for the commands that are known to end, and did not. Absent if there are none.
 pub const HUNG: &str = "commands_hung";
 
@@ -100,7 +103,7 @@ pub struct Suite {
     skipped: Option<String>,
     /// For each running command, the last error of faultbench on which it may give up.
     excuses: FxHashMap<usize, String>,
-    /// The first consequence of such an error.
+    /// The first consequence of such an error, or the first mistake in a command's set-up.
     unmet: Option<String>,
 }
 
@@ -157,6 +160,12 @@ impl Checker for Suite {
         match (&*op.f, field("command")) {
             (TIMED_OUT, Some(name)) => drop(self.timed_out.insert(name.to_owned())),
             (SKIPPED, Some(name)) => self.skipped = Some(name.to_owned()),
+            (MISTAKE, Some(name)) => {
+                let why = field("why").unwrap_or("has a mistake in its set-up");
+                self.unmet
+                    .get_or_insert(printable(&format!("{name} {why}")));
+                self.has_exited.insert(name.to_owned(), true);
+            }
             _ => {}
         }
         if let Some(why) = field("why").filter(|_| op.f == UNMET).map(printable) {
@@ -290,6 +299,9 @@ mod tests {
                 "skip" => recording
                     .ops
                     .push(event(SKIPPED, &json!({ "command": "finally_a" }))),
+                "mistake" => recording
+                    .ops
+                    .push(event(MISTAKE, &json!({ "command": "anytime_a" }))),
                 "declined" | "unavailable" | "gave-up" | "ignored" => {
                     let asked = (end == "ignored").then_some("power");
                     if asked.is_some() || end == "gave-up" {
@@ -334,6 +346,8 @@ mod tests {
             ("load true driver:killed", Valid),
             ("load driver:ok driver:declined", Invalid),
             ("load driver:ok false", Invalid),
+            ("load driver:ok mistake", Unknown),
+            ("load mistake driver:declined", Invalid),
             ("load driver:ok driver:gave-up", Unknown),
             ("load driver:ok driver:ignored", Unknown),
             ("load driver:gave-up driver:declined", Invalid),

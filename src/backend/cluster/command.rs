@@ -38,7 +38,7 @@ const TAIL_BYTES: usize = 4096;
 /// How long to wait for the rest of the output. A process outside the tree may hold the pipe open.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
 /// Shell exit codes for "not executable" and "not found".
-const NOT_EXECUTED: [i32; 2] = [126, 127];
+pub(super) const NOT_EXECUTED: [i32; 2] = [126, 127];
 
 /// The reason a command or readiness probe failed.
 #[derive(Debug)]

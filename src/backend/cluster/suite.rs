@@ -10,11 +10,11 @@ use futures_util::future::BoxFuture;
 use nix::sys::signal::Signal;
 use tokio::time::{Instant, sleep};
 
-use super::Cluster;
 use super::bring_up::Deadline;
 use super::command::NodeTask;
 use super::command::NotReady;
-use crate::runner::client::TestRun;
+use super::{Cluster, mistakes};
+use crate::runner::client::{Mistake, TestRun};
 use crate::targets::template::Template;
 use crate::text::clip::clipped;
 use crate::topology::node::NodeId;
@@ -53,7 +53,11 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) async fn test(&self, run: TestRun<'_>, kill: BoxFuture<'_, ()>) -> Outcome {
+    pub(super) async fn test(
+        &self,
+        run: TestRun<'_>,
+        kill: BoxFuture<'_, ()>,
+    ) -> Result<Outcome, Mistake> {
         let (node, is_inside) = (run.node, self.suite_in_containers().is_some());
         let state = || self.members[node.0].lock();
         let before = state().first_pid();
@@ -61,7 +65,7 @@ impl Cluster {
         let has_finished = state().has_finished();
         let is_away = state().check_running().err();
         if let Some(why) = is_away.filter(|_| is_inside && !has_finished) {
-            return Outcome::Fail(Failure::Unavailable(why.to_owned()));
+            return Ok(Outcome::Fail(Failure::Unavailable(why.to_owned())));
         }
         let ended = async {
             let mut task = self.test_task(&run, is_inside)?;
@@ -79,10 +83,22 @@ impl Cluster {
         self.sdk.catch_up();
         let status = ended.as_ref().ok().and_then(|(status, _)| *status);
         let is_hit = is_inside && !has_finished && self.has_ended(node, before, status).await;
-        match ended {
+        Ok(match ended {
             Ok((Some(status), _)) if status.success() => Outcome::Ok(None),
             Ok((Some(status), output)) if !is_hit => {
-                Outcome::Fail(Failure::Declined(failure(status, &output)))
+                let argv = self
+                    .target
+                    .program
+                    .as_ref()
+                    .map_or(&[][..], |program| &program.argv);
+                let how = failure(status, &output);
+                if let Some(mistake) = status
+                    .code()
+                    .and_then(|code| mistakes::find(argv, code, &output))
+                {
+                    return Err(Mistake(format!("{mistake}: it {how}")));
+                }
+                Outcome::Fail(Failure::Declined(how))
             }
             Ok(_) => Outcome::Info("it was killed".to_owned()),
             Err(why) if is_hit => Outcome::Fail(Failure::Unavailable(why)),
@@ -90,7 +106,7 @@ impl Cluster {
                 "{why}; a test command must be a program, or a script with a #! line and Unix \
                  line ends"
             )),
-        }
+        })
     }
 
     /// Whether the container whose first process was `pid` has ended under a command. Linux kills

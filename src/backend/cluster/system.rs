@@ -10,7 +10,7 @@ use super::nodes::Nodes;
 use super::{Cluster, log, network};
 use crate::runner::checks::CheckRules;
 use crate::runner::client::spare_keys::SpareKeys;
-use crate::runner::client::{Client, CpuUse, MaintainedBy, Refusals, System, TestRun};
+use crate::runner::client::{Client, CpuUse, MaintainedBy, Mistake, Refusals, System, TestRun};
 use crate::runner::demands::Desk;
 use crate::runner::sdk::Inbox;
 use crate::targets::description::{ClientKind, Probe};
@@ -124,8 +124,12 @@ impl System for Cluster {
         Box::pin(self.check_output(name, node))
     }
 
-    fn run_test<'a>(&'a self, run: TestRun<'a>, kill: BoxFuture<'a, ()>) -> BoxFuture<'a, Outcome> {
-        Box::pin(self.test(run, kill))
+    fn run_test<'a>(
+        &'a self,
+        run: TestRun<'a>,
+        kill: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, Result<Outcome, Mistake>> {
+        Box::pin(self.desk.during_test(run.seed, self.test(run, kill)))
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

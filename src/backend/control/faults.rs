@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::backend::cluster::Cluster;
 use crate::faults::testbed::Testbed;
-use crate::runner::demands::{Demands, FaultState, Unmet};
+use crate::runner::demands::{Asker, Demands, FaultState, Unmet};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Question {
-    Start(String),
+    Start(String, Asker),
     /// All faults, or one.
-    End(Option<u32>),
+    End(Option<u32>, Asker),
     Fired {
         fault: u32,
         within: Option<Duration>,
@@ -44,7 +44,7 @@ pub(crate) struct Leader {
 pub(super) fn answer(cluster: &Arc<Cluster>, question: Question) -> Result<Answer, Unmet> {
     let own = Arc::clone(cluster);
     let fault = match &question {
-        Question::Start(text) => Some(text.clone()),
+        Question::Start(text, _) => Some(text.clone()),
         _ => None,
     };
     cluster.desk.ask(move |demands| async move {
@@ -55,12 +55,13 @@ pub(super) fn answer(cluster: &Arc<Cluster>, question: Question) -> Result<Answe
 
 async fn work(cluster: &Cluster, demands: &Demands, question: Question) -> Result<Answer, Unmet> {
     Ok(match question {
-        Question::Start(text) => {
-            let started =
-                demands.start(|plan, active, id| cluster.plan_fault(&text, plan, active, id));
+        Question::Start(text, by) => {
+            let started = demands.start(by, |plan, active, id| {
+                cluster.plan_fault(&text, plan, active, id)
+            });
             Answer::Fault(started.await?)
         }
-        Question::End(fault) => Answer::Ended(demands.end(fault).await?),
+        Question::End(fault, by) => Answer::Ended(demands.end(fault, &by).await?),
         Question::Fired { fault, within } => Answer::Fault(demands.fired(fault, within).await?),
         Question::Recovered => Answer::Recovered {
             after_ms: demands.recovered().await?.as_millis() as u64,

@@ -18,8 +18,14 @@ const PACKAGE: &[(&str, &str)] = &[
     ),
 ];
 const CONFTEST: &str = "conftest.py";
-/// Unlike an entry in `pytest_plugins`, this also works where the wheel is installed.
-const IMPORT: &str = "from faultbench.pytest_plugin import cluster  # noqa: F401";
+/// Unlike an entry in `pytest_plugins`, this also works where the wheel is installed. Only some of
+/// pytest's import modes put the file's directory on the path.
+const IMPORT: &str = "\
+import os
+import sys
+
+sys.path.append(os.path.dirname(os.path.abspath(__file__)))
+from faultbench.pytest_plugin import cluster  # noqa: E402, F401";
 
 /// Write the pytest fixture `cluster`, which otherwise comes with the wheel
 #[derive(Args)]
@@ -37,7 +43,7 @@ pub fn main(PytestArgs { dir }: &PytestArgs) -> CommandResult {
     super::write(PACKAGE, &dir.join("faultbench"))?;
     let conftest = dir.join(CONFTEST);
     if conftest.symlink_metadata().is_ok() {
-        outln!("Add this line to {}:\n  {IMPORT}", conftest.display());
+        outln!("Add these lines to {}:\n\n{IMPORT}\n", conftest.display());
     } else {
         super::write(&[(CONFTEST, &format!("{IMPORT}\n"))], dir)?;
     }

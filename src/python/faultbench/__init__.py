@@ -73,7 +73,7 @@ class Cluster:
             started.end()
 
     def end_all(self) -> None:
-        """Ends the faults that are left."""
+        """Ends the faults that are left, except those of tests that run in parallel."""
         self._ask("end")
 
     def wait(self) -> None:

@@ -1,0 +1,215 @@
+//! Tells a mistake in the set-up of a test command from a test that has failed.
+
+use std::ops::RangeInclusive;
+
+use super::command::NOT_EXECUTED;
+
+const NO_PROGRAM: &str = "could not start a program";
+const NOT_LOADED: &str = "could not load its tests";
+const NO_TESTS: &str = "found no tests";
+const USAGE: &str = "was called wrongly";
+const INTERNAL: &str = "had an internal error";
+const UNFINISHED: &str = "did not get through its tests";
+
+/// A wrapper such as `make` adds a line to the last words of a tool.
+const LAST_LINES: usize = 3;
+/// What a tool says in its last lines if it has not got as far as a test.
+const LAST_WORDS: [(&str, &str); 8] = [
+    (": No module named ", NOT_LOADED),
+    (": can't open file '", NO_PROGRAM),
+    ("sh: 0: cannot open ", NO_PROGRAM),
+    ("ImportError: ", NOT_LOADED),
+    ("error: could not compile `", NOT_LOADED),
+    (" [build failed]", NOT_LOADED),
+    (" [setup failed]", NOT_LOADED),
+    ("NO TESTS RAN", NO_TESTS),
+];
+
+/// pytest exits with 1 if a test has failed, and with these codes for other reasons.
+const PYTEST_CODES: RangeInclusive<i32> = 2..=5;
+/// What shows such a reason if another program has started pytest.
+const PYTEST_WORDS: [(&str, &str); 8] = [
+    ("INTERNALERROR>", INTERNAL),
+    (" during collection !", NOT_LOADED),
+    (" while loading conftest '", NOT_LOADED),
+    ("ERROR: usage: ", USAGE),
+    ("ERROR: file or directory not found: ", USAGE),
+    ("\n  rootdir: ", USAGE),
+    ("no tests ran in ", NO_TESTS),
+    (" deselected in ", NO_TESTS),
+];
+
+/// Continues a sentence about a command that has exited with an error. `argv` is empty unless the
+/// command is a test program, and `output` is the end of what it has printed.
+pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static str> {
+    let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
+    if lines.iter().any(|line| reports_failed_test(line)) {
+        return None;
+    }
+    let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
+    if NOT_EXECUTED.contains(&code) {
+        Some(NO_PROGRAM)
+    } else if PYTEST_CODES.contains(&code) && argv.iter().any(|word| is_pytest(word)) {
+        meaning(&PYTEST_WORDS, output).or(Some(UNFINISHED))
+    } else if has_pytest_errors(last) && lacks_test_or_fixture(&lines) || is_syntax_error(&lines) {
+        Some(NOT_LOADED)
+    } else {
+        let has_passed = last.iter().any(|line| counts(line, "passed"));
+        let of_pytest = meaning(&PYTEST_WORDS, output);
+        let of_pytest = of_pytest.filter(|_| PYTEST_CODES.contains(&code) && !has_passed);
+        of_pytest.or_else(|| meaning(&LAST_WORDS, &last.join("\n")))
+    }
+}
+
+fn meaning(table: &[(&str, &'static str)], text: &str) -> Option<&'static str> {
+    let found = table.iter().find(|(words, _)| text.contains(words));
+    found.map(|(_, meaning)| *meaning)
+}
+
+fn is_pytest(word: &str) -> bool {
+    let program = word.rsplit('/').next().unwrap_or_default();
+    ["pytest", "pytest-3", "py.test"].contains(&program)
+}
+
+/// Whether the line has a number above 0 before this word, as in `2 failed`.
+fn counts(line: &str, word: &str) -> bool {
+    line.match_indices(&format!(" {word}")).any(|(at, _)| {
+        let count = line[..at]
+            .rsplit(|sign: char| !sign.is_ascii_digit())
+            .next();
+        count.and_then(|count| count.parse::<u64>().ok()) > Some(0)
+    })
+}
+
+/// Such a line outweighs any mistake. A fixture that raises an error may have checked the store.
+fn reports_failed_test(line: &str) -> bool {
+    let is_of_fixture = line.starts_with("ERROR ") && line.contains("::") && line.contains(" - ");
+    let is_named = ["FAILED ", "--- FAIL"]
+        .iter()
+        .any(|start| line.starts_with(start));
+    is_of_fixture || is_named || counts(line, "failed") && line.contains(" in ")
+}
+
+/// pytest exits with 1 for an error in a fixture, and with parallel tests also for one in a file.
+fn has_pytest_errors(last: &[&str]) -> bool {
+    last.iter()
+        .any(|line| counts(line, "error") && line.contains(" in "))
+}
+
+fn lacks_test_or_fixture(lines: &[&str]) -> bool {
+    let mut errors = lines
+        .iter()
+        .filter(|line| line.starts_with("ERROR "))
+        .peekable();
+    let are_of_files = errors.peek().is_some() && errors.all(|line| !line.contains("::"));
+    let lacks_fixture = |line: &&str| line.contains(" fixture '") && line.ends_with("' not found");
+    are_of_files || lines.iter().any(lacks_fixture)
+}
+
+/// Python prints no traceback if the program itself has the error.
+fn is_syntax_error(lines: &[&str]) -> bool {
+    let kind = lines.last().and_then(|line| line.split_once(": "));
+    kind.is_some_and(|(kind, _)| ["SyntaxError", "IndentationError"].contains(&kind))
+        && !lines.iter().any(|line| line.starts_with("Traceback "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(argv: &str, code: i32, output: &str) -> Option<&'static str> {
+        find(
+            &Vec::from_iter(argv.split(' ').map(str::to_owned)),
+            code,
+            output,
+        )
+    }
+
+    #[test]
+    fn a_command_that_has_not_reached_its_tests_has_a_mistake() {
+        let no_fixture = "E   fixture 'db' not found\nERROR a.py::test_a\n1 error in 0.1s";
+        for (argv, code, output, expected) in [
+            ("python3 -m pytest -qq", 5, "", UNFINISHED),
+            (
+                "venv/bin/pytest",
+                4,
+                "ERROR: usage: pytest [options]",
+                USAGE,
+            ),
+            ("sh", 5, "\n= no tests ran in 0.01s =", NO_TESTS),
+            (
+                "make",
+                2,
+                "3 deselected in 0.1s\nmake: *** Error 5",
+                NO_TESTS,
+            ),
+            ("sh", 3, "INTERNALERROR> KeyError", INTERNAL),
+            (
+                "sh",
+                2,
+                "! Interrupted: 1 error during collection !",
+                NOT_LOADED,
+            ),
+            (
+                "pytest -n 2",
+                1,
+                "ERROR a.py - KeyError\n1 passed, 2 errors in 1s",
+                NOT_LOADED,
+            ),
+            ("pytest", 1, no_fixture, NOT_LOADED),
+            ("sh", 127, "sh: 1: pytset: not found", NO_PROGRAM),
+            (
+                "python3 -m pytest",
+                1,
+                "python3: No module named pytest",
+                NOT_LOADED,
+            ),
+            (
+                "python3 a.py",
+                1,
+                "  x = (\nSyntaxError: never closed",
+                NOT_LOADED,
+            ),
+            (
+                "cargo test",
+                101,
+                "error: could not compile `a`",
+                NOT_LOADED,
+            ),
+        ] {
+            assert_eq!(found(argv, code, output), Some(expected), "{output}");
+        }
+    }
+
+    #[test]
+    fn a_failed_test_is_no_mistake() {
+        for (argv, code, output) in [
+            ("sh", 1, ""),
+            ("sh", 4, "wrote 7, read 6"),
+            ("pytest", 1, ""),
+            ("pytest -x -n 2", 2, "! Interrupted !\n1 failed in 2s"),
+            (
+                "pytest -qq",
+                3,
+                "FAILED a.py::test_a\nINTERNALERROR> KeyError",
+            ),
+            ("pytest -n 2", 1, "ERROR b.py\n1 failed, 1 error in 1s"),
+            (
+                "pytest",
+                1,
+                "ERROR a.py::test_a - assert 6 == 7\n1 error in 1s",
+            ),
+            ("pytest", 1, "ERROR a.py::test_a\n1 passed, 1 error in 1s"),
+            ("sh", 1, "no tests ran in 0.01s\nwrote 7, read 6"),
+            ("sh", 2, "1 passed, 3 deselected in 1s\nwrote 7, read 6"),
+            (
+                "python3 a.py",
+                1,
+                "Traceback (most recent call last):\nSyntaxError: x",
+            ),
+            ("go test", 1, "--- FAIL: TestA\nFAIL b [build failed]"),
+        ] {
+            assert_eq!(found(argv, code, output), None, "{output}");
+        }
+    }
+}
