@@ -181,9 +181,8 @@ impl RunContext {
 
     /// A moment on the history's clock.
     fn time_ns(&self, moment: Instant) -> i64 {
-        moment
-            .saturating_duration_since(self.recorder.zero())
-            .as_nanos() as i64
+        let since_zero = moment.saturating_duration_since(self.recorder.zero());
+        since_zero.as_nanos() as i64
     }
 
     /// Does the work, unless a client turns out to be broken. Then says how.
@@ -275,6 +274,8 @@ pub struct RunFacts {
     pub recovery: Vec<(NodeId, Result<Duration, Unserved>)>,
     /// The final updates that were always declined, perhaps rightly.
     pub(crate) updates_declined: Vec<RefusedUpdate>,
+    /// The name of a grammar's operation that got no response even after the faults.
+    pub(crate) unanswered: Option<String>,
     /// The nodes that did not serve at the end, although they may refuse as followers.
     pub followers_refusing: Vec<(NodeId, Unserved)>,
     /// The nodes whose recovery shows only in that they are running.

@@ -12,6 +12,7 @@ pub mod coverage;
 mod disks;
 pub mod explanation;
 pub mod glossary;
+pub(crate) mod known_bugs;
 mod liveness;
 pub mod logs;
 mod part;

@@ -21,6 +21,7 @@ use crate::targets;
 use crate::text::secret::stored;
 use crate::verdict::analysis::{Analysis, AnalysisError, Examples, Limits, Request, analyse};
 use crate::verdict::explanation::{Context, clients_choose_nodes};
+use crate::verdict::known_bugs::KnownBugs;
 use crate::verdict::logs::cluster::ClusterFile;
 use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
@@ -74,19 +75,12 @@ impl FinishedRun {
         limits: Limits,
     ) -> Results {
         let analysis = self.timed_analysis(&setting, history, limits);
-        let verdict = judge(&VerdictInputs {
-            report: analysis.as_ref().map(|a| &a.report),
-            ok_ops: analysis.as_ref().map_or(0, |a| a.ok_ops),
-            facts: Some(&self.facts),
-            statistics: analysis.as_ref().map(|a| &a.statistics),
-            setting: Some(&setting),
-            crashes: &self.crashes,
-            harness: &self.harness,
-        });
+        let (verdict, resemblances) = self.verdict(&setting, analysis.as_ref());
         let (report, statistics, mut warnings) = match analysis {
             Some(a) => (Some(a.report), Some(a.statistics), a.warnings),
             None => (None, None, Vec::new()),
         };
+        warnings.extend(resemblances);
         warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
         let symptoms = self.symptoms(&verdict, report.as_ref());
         let failures = std::mem::take(&mut self.facts.failures);
@@ -134,6 +128,25 @@ impl FinishedRun {
         results.sentence += &sentence::evidence(&results);
         results.warnings.extend(verdict::weaker::advice(&results));
         results
+    }
+
+    /// Also returns a warning for each known bug that a finding resembles.
+    fn verdict(&self, setting: &Setting, analysis: Option<&Analysis>) -> (Verdict, Vec<String>) {
+        let mut verdict = judge(&VerdictInputs {
+            report: analysis.map(|a| &a.report),
+            ok_ops: analysis.map_or(0, |a| a.ok_ops),
+            facts: Some(&self.facts),
+            statistics: analysis.map(|a| &a.statistics),
+            setting: Some(setting),
+            crashes: &self.crashes,
+            harness: &self.harness,
+        });
+        let Some(known) = KnownBugs::of_run(setting, self.target_version.as_deref()) else {
+            return (verdict, Vec::new());
+        };
+        known.amend(&mut verdict, &self.facts);
+        let findings = analysis.map_or(&[][..], |a| &a.report.findings);
+        (verdict, known.warnings(findings))
     }
 
     /// Adds its failures to the harness errors.

@@ -73,7 +73,7 @@ pub(super) async fn make(
             return read;
         }
     }
-    let repeated = super::unanswered::repeat(context).await;
+    let repeated = super::unanswered::repeat(context, facts).await;
     if repeated != StepOutcome::Done || !context.system.may_lose_writes() {
         return repeated;
     }

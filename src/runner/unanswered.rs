@@ -11,15 +11,15 @@ use faultbench_workloads::Call;
 use faultbench_workloads::grammar::GrammarCall;
 use tokio::time::{Instant, sleep};
 
-use super::RunContext;
 use super::steps::StepOutcome;
 use super::worker::Worker;
+use super::{RunContext, RunFacts};
 use crate::topology::node::NodeId;
 
 const REPEATS_MAX: usize = 200;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-pub(super) async fn repeat(context: &Arc<RunContext>) -> StepOutcome {
+pub(super) async fn repeat(context: &Arc<RunContext>, facts: &mut RunFacts) -> StepOutcome {
     let unknown = context
         .groups
         .as_ref()
@@ -42,6 +42,7 @@ pub(super) async fn repeat(context: &Arc<RunContext>) -> StepOutcome {
                 break;
             } else if Instant::now() + RETRY_PAUSE >= deadline {
                 let (f, node) = (call.f(), context.topology.name(node));
+                facts.unanswered = Some(f.to_owned());
                 return StepOutcome::of([why.as_problem(&format!(
                     "after the faults, {node} still gave no response to `{f}` on the key group \
                      {group} within --recovery-deadline"

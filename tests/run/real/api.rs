@@ -1,6 +1,7 @@
 //! Tests the built-in grammars on the stores that they are for.
 
 use std::fs;
+use std::process::Command;
 
 use super::lab;
 use crate::lab::{Ended, Lab, until_covered};
@@ -13,6 +14,8 @@ pub const TESTS: &[Test] = tests![
     [nightly]
     etcd_keeps_its_dumps => keeps_its_dumps(&lab(&["etcd"])?, "etcd"),
     postgres_keeps_its_dumps => sql_keeps_its_dumps("pg_ctlcluster", "postgres"),
+    postgres_rewrites_tables_that_come_and_go,
+    a_known_bug_of_nats_is_named,
     mariadb_keeps_its_dumps => sql_keeps_its_dumps("mariadbd", "mariadb"),
 ];
 
@@ -59,5 +62,31 @@ fn a_redis_without_files_loses_its_dumps() -> Outcome {
     fs::write(lab.path("forgetful.toml"), FORGETFUL).unwrap();
     let run = killed(&lab, "forgetful.toml");
     assert_eq!(run.code, Some(1), "{run}");
+    Ok(())
+}
+
+fn postgres_rewrites_tables_that_come_and_go() -> Outcome {
+    if !cfg!(feature = "databases") {
+        return skip("needs --features databases");
+    }
+    let lab = lab(&["pg_ctlcluster"])?;
+    let schedule = "--schedule=vacuum-full every 1s";
+    let run = lab.run(&["postgres", "--workload=api", "--time-limit=6s", schedule]);
+    assert!(matches!(run.code, Some(0 | 4)), "{run}");
+    let faults = run.results()["faults"].to_string();
+    assert!(faults.contains("vacuum-full"), "{run}");
+    assert!(!faults.contains("does not exist"), "{faults}");
+    Ok(())
+}
+
+fn a_known_bug_of_nats_is_named() -> Outcome {
+    let lab = lab(&["nats-server"])?;
+    let version = Command::new("nats-server").arg("--version").output();
+    if !String::from_utf8_lossy(&version.unwrap().stdout).contains("v2.9.") {
+        return skip("needs NATS 2.9");
+    }
+    let run = lab.run(&["nats", "--workload=api", "--time-limit=5s"]);
+    assert_ne!(run.code, Some(0), "{run}");
+    assert!(run.stdout.contains("known bug of version 2.9."), "{run}");
     Ok(())
 }
