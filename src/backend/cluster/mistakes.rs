@@ -47,16 +47,21 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
         return None;
     }
     let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
+    // A script of a shell may run other tools too, which would have printed something.
+    let is_named = |word: &String| {
+        is_pytest(word) || lines.is_empty() && word.split_whitespace().any(is_pytest)
+    };
     if NOT_EXECUTED.contains(&code) {
         Some(NO_PROGRAM)
-    } else if PYTEST_CODES.contains(&code) && argv.iter().any(|word| is_pytest(word)) {
+    } else if PYTEST_CODES.contains(&code) && argv.iter().any(is_named) {
         meaning(&PYTEST_WORDS, output).or(Some(UNFINISHED))
     } else if has_pytest_errors(last) && lacks_test_or_fixture(&lines) || is_syntax_error(&lines) {
         Some(NOT_LOADED)
     } else {
-        let has_passed = last.iter().any(|line| counts(line, "passed"));
-        let of_pytest = meaning(&PYTEST_WORDS, output);
-        let of_pytest = of_pytest.filter(|_| PYTEST_CODES.contains(&code) && !has_passed);
+        let has_passed = lines.iter().any(|line| counts(line, "passed"));
+        let of_pytest = meaning(&PYTEST_WORDS, output).filter(|mistake| {
+            PYTEST_CODES.contains(&code) && !(*mistake == NO_TESTS && has_passed)
+        });
         of_pytest.or_else(|| meaning(&LAST_WORDS, &last.join("\n")))
     }
 }
@@ -143,7 +148,8 @@ mod tests {
                 "3 deselected in 0.1s\nmake: *** Error 5",
                 NO_TESTS,
             ),
-            ("sh", 3, "INTERNALERROR> KeyError", INTERNAL),
+            ("sh", 3, "INTERNALERROR> KeyError\n1 passed in 1s", INTERNAL),
+            ("sh -c pytest\t-qq", 5, "", UNFINISHED),
             (
                 "sh",
                 2,
@@ -187,6 +193,7 @@ mod tests {
             ("sh", 1, ""),
             ("sh", 4, "wrote 7, read 6"),
             ("pytest", 1, ""),
+            ("sh -c pytest\t-qq;./check", 2, "wrote 7, read 6"),
             ("pytest -x -n 2", 2, "! Interrupted !\n1 failed in 2s"),
             (
                 "pytest -qq",
