@@ -85,7 +85,7 @@ fn a_known_bug_of_nats_is_named() -> Outcome {
     if !String::from_utf8_lossy(&version.unwrap().stdout).contains("v2.9.") {
         return skip("needs NATS 2.9");
     }
-    let run = lab.run(&["nats", "--workload=api", "--time-limit=5s"]);
+    let run = lab.run(&["nats", "--workload=api", "--rate=300", "--time-limit=5s"]);
     assert_ne!(run.code, Some(0), "{run}");
     assert!(run.stdout.contains("known bug of version 2.9."), "{run}");
     Ok(())

@@ -101,13 +101,12 @@ if [ $code = 254 ] && [ -f /dev/termination-log ]; then tail -n 5 "$work/output"
 echo >>"$work/output"
 report_news
 all_results >"$work/results"
-exec 3<"$work/results" 4<"$work/results"
-rm -rf "$work"
 if [ $stopped = yes ]; then
     # A deleted pod takes its log with it, so whoever follows the job needs a moment to read it.
-    cat <&3
+    cat "$work/results"
     sleep 10
     code=143
 fi
-cat <&4
+cat "$work/results"
+rm -rf "$work"
 exit $code
