@@ -8,6 +8,7 @@ pub(crate) mod balances;
 pub mod budget;
 mod checker;
 pub mod commands;
+pub(crate) mod contradictions;
 pub mod durability;
 mod foresight;
 mod initial;
@@ -76,6 +77,8 @@ pub struct Check {
     /// Present if the operations are transactions.
     requests: Option<Requests>,
     foresight: Option<Foresight>,
+    /// The first response that contradicts itself.
+    contradiction: Option<Finding>,
     checker: Box<dyn Checker>,
 }
 
@@ -103,6 +106,7 @@ impl Check {
             assertions: Assertions::default(),
             requests: (functions == ["txn"]).then(Requests::default),
             foresight: None,
+            contradiction: None,
             checker,
         }
     }
@@ -278,6 +282,9 @@ impl Check {
         if let Some(foresight) = &mut self.foresight {
             foresight.take(call, op);
         }
+        if op.error.is_some() && self.contradiction.is_none() {
+            self.contradiction = contradictions::finding(op);
+        }
         self.succeeded += u64::from(op.kind == OpType::Ok);
         if let Some(durability) = &mut self.durability {
             durability.take(call, op);
@@ -322,6 +329,10 @@ impl Check {
         let mut report = self.checker.finish(&budget);
         if let Some(foresight) = self.foresight {
             foresight.conclude(&mut report);
+        }
+        if let Some(finding) = self.contradiction {
+            foresight::convict(&mut report, finding, false, |_| true);
+            report.figures.remove("strongest_standing");
         }
         let mut titles = report.findings.iter().map(Finding::title);
         if titles.any(|it| it == Some(foresight::TITLE)) {

@@ -118,7 +118,12 @@ fn a_refused_cas_may_show_the_value_that_it_found() {
     expect(&[], &other_pair, 2, "answered [4 9]");
     let swapped = |found| table("swapped", ["", "true"], found).replace("cas,5,6", "cas,4,4");
     expect(&[], &swapped("4"), 0, "valid");
-    expect(&[], &swapped("3"), 254, "a `cas` that returned 3");
+    expect(
+        &[],
+        &swapped("3"),
+        2,
+        "a violation with --map 'current=cas'",
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! to it. `FAULTBENCH_LAYOUTS` sets the number of files, and `PROPTEST_RNG_SEED` their seed.
 
 mod files;
-mod history;
+pub mod history;
 mod layout;
 mod omissions;
 mod properties;
@@ -52,7 +52,7 @@ fn request(model: Option<&str>, map: &str) -> Result<Request, String> {
 }
 
 /// The seeds of one test, which draws one file for every `share` of the main test.
-fn seeds(share: u64) -> impl Iterator<Item = u64> {
+pub fn seeds(share: u64) -> impl Iterator<Item = u64> {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
     let count = number("FAULTBENCH_LAYOUTS").unwrap_or(200) / share;
     let first = number("PROPTEST_RNG_SEED").unwrap_or(0).wrapping_mul(count);
@@ -63,7 +63,7 @@ fn source<'a>(name: &'a str, text: &str) -> Source<'a> {
     Source::of_stream(name, Box::new(Cursor::new(text.to_owned())))
 }
 
-fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, String> {
+pub fn analysed(text: &str, model: Option<&str>, map: &str) -> Result<Analysis, String> {
     decided(&source("drawn", text), &request(model, map)?)
 }
 
@@ -160,13 +160,14 @@ fn a_cas_without_its_old_value_is_refused_with_advice() {
 }
 
 #[test]
-fn an_error_counts_in_a_return_but_not_in_jepsens_ok() {
-    for (end, right) in [("return", Validity::Valid), ("ok", Validity::Invalid)] {
+fn an_error_counts_in_a_return_and_leaves_jepsens_ok_open() {
+    for (end, right) in [("return", Some(Validity::Valid)), ("ok", None)] {
         let text = format!(
             "type,f,process,value,error\ninvoke,write,0,1,\n{end},write,0,1,\n\
              invoke,write,1,2,\n{end},write,1,2,broken pipe\ninvoke,read,0,,\n{end},read,0,1,\n"
         );
-        assert_eq!(analysed(&text, None, "").unwrap().report.validity, right);
+        let found = analysed(&text, None, "").map(|analysis| analysis.report.validity);
+        assert_eq!(found.ok(), right);
     }
 }
 
@@ -271,18 +272,14 @@ fn an_extra_field_that_could_be_the_time_decides_no_verdict() {
 }
 
 #[test]
-fn an_extra_field_that_could_be_the_outcome_is_refused_unless_the_type_states_it() {
-    for (end, is_refused) in [("return", true), ("ok", false)] {
+fn an_extra_field_that_could_be_the_outcome_decides_no_verdict() {
+    for end in ["return", "ok"] {
         let text = format!(
             "type,f,process,value,bounced\ninvoke,write,0,1,false\n{end},write,0,1,true\n\
              invoke,read,0,,false\n{end},read,0,1,false\n"
         );
-        let refusal = analysed(&text, None, "").err().unwrap_or_default();
-        assert_eq!(
-            refusal.contains("'status=bounced'"),
-            is_refused,
-            "{refusal}"
-        );
+        let doubt = analysed(&text, None, "").err().unwrap();
+        assert!(doubt.contains("'status=bounced'"), "{doubt}");
     }
 }
 

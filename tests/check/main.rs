@@ -9,6 +9,7 @@ mod layouts;
 mod outcomes;
 mod own_runs;
 mod readings;
+mod unused;
 
 use std::io::Write;
 use std::process::{Command, Stdio};

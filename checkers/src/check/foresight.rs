@@ -273,7 +273,12 @@ fn allows_dirty_reads(claim: &str) -> bool {
 }
 
 /// Leaves a report alone that already says as much, unless the finding `is_due`.
-fn convict(report: &mut Report, finding: Finding, is_due: bool, is_broken: impl Fn(&str) -> bool) {
+pub(super) fn convict(
+    report: &mut Report,
+    finding: Finding,
+    is_due: bool,
+    is_broken: impl Fn(&str) -> bool,
+) {
     let mut is_news = report.claims.is_empty() && (is_due || report.validity != Validity::Invalid);
     for claim in report.claims.iter_mut().filter(|it| is_broken(it.model)) {
         is_news |= is_due || claim.validity != Validity::Invalid;

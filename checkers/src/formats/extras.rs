@@ -2,18 +2,20 @@
 //!
 //! Jepsen's tests add fields freely, so an unknown field is no reason to stop. But one whose name
 //! suggests a key, a result or a status that the event lacks sends the file to the reader of
-//! [layouts](super::layout).
+//! [layouts](super::layout). Any other is [unused](super::unused).
 
 use super::error::{Foreign, ParseError, Parsed};
 use super::lexicon::{self, Role};
-use super::map::Rival;
+use super::map::{Rival, result_of};
 use super::names::may_be_client;
-use super::possible_time::PossibleTime;
 use super::times::Written;
-use crate::history::{Op, OpType, Value};
+use super::unused::{self, End, Event, Reading, Unused};
+use crate::history::{Op, OpType, Process, Value};
 
 /// The maximum number of different extra fields that are tracked one by one.
 const TRACKED_MAX: usize = 64;
+/// The members of objects are fields too, down to this level.
+const LEVELS_MAX: usize = 2;
 
 #[derive(Debug)]
 struct Extra {
@@ -23,16 +25,18 @@ struct Extra {
     is_incidental: bool,
     /// Whether its first value could be a time.
     may_be_time: bool,
-    /// Its values in events without a time, unless its name says that it is something else.
-    time: Option<PossibleTime>,
-    /// The value in the first invocation, and whether another has differed from it.
-    asked: Option<(Value, bool)>,
+    /// Whether an invocation had it.
+    is_asked: bool,
 }
 
 /// The extra fields of clients' events.
 #[derive(Debug, Default)]
 pub(super) struct Extras {
     all: Vec<Extra>,
+    /// The fields, with the members of an object in place of the object.
+    unused: Unused,
+    paths: Vec<String>,
+    has_keys: bool,
     /// The extra fields of the event that is being parsed.
     pub current: Vec<(Value, Value)>,
 }
@@ -72,13 +76,34 @@ impl Extras {
         })
     }
 
+    /// Notes an event without extra fields.
+    #[inline(always)]
+    pub fn pass(&mut self, op: &Op) {
+        if !self.all.is_empty() {
+            self.see_without(op);
+        } else if op.kind == OpType::Ok {
+            self.unused.count_success(&op.f);
+        }
+    }
+
+    #[inline(never)]
+    fn see_without(&mut self, op: &Op) {
+        if let Some(event) = event(op) {
+            self.unused.see(event, &[]);
+        }
+    }
+
     /// Returns the name of a current field that could change the event.
     fn doubt(&mut self, op: &Op) -> Option<String> {
-        // A process with a name need not be a client. Other processes write only `info`.
-        let is_note = op.process.client().is_none() && op.kind == OpType::Info;
-        if is_note || !may_be_client(&op.process) {
-            return None;
-        }
+        let event = event(op)?;
+        self.has_keys |= op.key.is_some();
+        let mut values = Vec::new();
+        let mut paths = Paths {
+            known: &mut self.paths,
+            unused: &mut self.unused,
+        };
+        paths.number(&self.current, "", 0, &mut values);
+        self.unused.see(event, &values);
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {
                 continue;
@@ -89,9 +114,6 @@ impl Extras {
                 self.all.push(Extra::new(name, value));
                 self.all.len() - 1
             });
-            if let Some(time) = self.all[at].time.as_mut().filter(|_| op.time.is_none()) {
-                time.see(&op.process, op.kind != OpType::Invoke, value);
-            }
             if self.all[at].could_change(op, value) {
                 return Some(name.to_owned());
             }
@@ -111,54 +133,104 @@ impl Extras {
         times.map(|extra| extra.name.as_str())
     }
 
-    /// The readings in which a field that varies between invocations is their key, and in which
-    /// one that behaves like a clock is their time.
+    /// The readings that use one of the fields.
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
-        let varies =
-            |extra: &&Extra| !extra.is_incidental && matches!(extra.asked, Some((_, true)));
-        let reorders =
-            |extra: &&Extra| extra.time.as_ref().is_some_and(PossibleTime::could_reorder);
-        let (keys, times) = (
-            self.all.iter().filter(varies),
-            self.all.iter().filter(reorders),
-        );
-        let keys = keys.map(|extra| Rival::of_key(&extra.name));
-        keys.chain(times.flat_map(|extra| Rival::of_time(&extra.name)))
+        let keys: &[&str] = if self.has_keys { &["key"] } else { &[] };
+        let paths = self.paths.iter().enumerate();
+        paths.flat_map(|(number, path)| Reading::offer(path, self.unused.readings(number, keys)))
+    }
+}
+
+/// `None` if the event is no part of a client's call.
+fn event(op: &Op) -> Option<Event<'_>> {
+    // A process with a name need not be a client. Other processes write only `info`.
+    let client = match &op.process {
+        Process::Client(client) => *client,
+        _ if op.kind == OpType::Info || !may_be_client(&op.process) => return None,
+        Process::Named(name) => lexicon::process(&Value::str(name))?,
+    };
+    let begins = op.kind == OpType::Invoke;
+    let end = match op.kind {
+        OpType::Invoke => End::NotYet,
+        OpType::Fail | OpType::Info => End::NoSuccess,
+        OpType::Ok => End::Success {
+            is_stated: true,
+            has_result: !lexicon::is_zero(result_of(&op.value, op.key.is_none())),
+        },
+    };
+    Some(Event {
+        client,
+        f: &op.f,
+        begins,
+        end,
+        time: op.time.map(i128::from),
+        holds_keys: begins && unused::holds_keys(&op.f, &op.value),
+    })
+}
+
+/// Finds the number of each unused field by its path.
+struct Paths<'a> {
+    known: &'a mut Vec<String>,
+    unused: &'a mut Unused,
+}
+
+impl Paths<'_> {
+    /// Adds each member to `values`. `above` is the path of the object, with its dot.
+    fn number<'v>(
+        &mut self,
+        members: &'v [(Value, Value)],
+        above: &str,
+        level: usize,
+        values: &mut Vec<(usize, &'v Value)>,
+    ) {
+        for (name, value) in members.iter().filter(|(_, value)| !value.is_nil()) {
+            let Some(name) = name.as_name() else {
+                continue;
+            };
+            if let Value::Map(parts) = value
+                && level < LEVELS_MAX
+                && !Role::Error.fits(name)
+                && Written::of(value).is_none()
+            {
+                self.number(parts, &format!("{above}{name}."), level + 1, values);
+                continue;
+            }
+            let is_same = |path: &String| path.strip_prefix(above) == Some(name);
+            let mut number = self.known.iter().position(is_same);
+            if number.is_none() && self.known.len() < TRACKED_MAX {
+                let path = format!("{above}{name}");
+                number = Some(self.unused.add(&path, name));
+                self.known.push(path);
+            }
+            values.extend(number.map(|number| (number, value)));
+        }
     }
 }
 
 impl Extra {
     fn new(name: &str, first: &Value) -> Extra {
-        let roles: Vec<Role> = Role::all().filter(|role| role.fits(name)).collect();
-        let is_known = |role: &Role| role.is_time() || [Role::Process, Role::Node].contains(role);
-        let is_incidental = lexicon::is_incidental(name) || roles.iter().any(is_known);
         Extra {
             name: name.to_owned(),
-            is_incidental,
-            time: (!is_incidental || lexicon::is_clock(name)).then(|| PossibleTime::named(name)),
+            roles: Role::all().filter(|role| role.fits(name)).collect(),
+            is_incidental: unused::is_incidental(name),
             may_be_time: Written::of(first).is_some(),
-            roles,
-            asked: None,
+            is_asked: false,
         }
     }
 
     fn could_change(&mut self, op: &Op, value: &Value) -> bool {
         let is_scalar = value.as_name().is_some() || value.as_int().is_some();
-        if op.kind == OpType::Invoke && op.key.is_none() && is_scalar {
-            let (first, varies) = self.asked.get_or_insert_with(|| (value.clone(), false));
-            *varies |= first != value;
-        }
+        self.is_asked |= op.kind == OpType::Invoke && is_scalar;
         let is_ok = op.kind == OpType::Ok;
         let is_bare = op.value.is_nil();
         let lacks_data = is_bare
             && !self.is_incidental
             && match lexicon::Usage::of(&op.f) {
-                Some(lexicon::Usage::Reads) => is_ok && self.asked.is_none(),
+                Some(lexicon::Usage::Reads) => is_ok && !self.is_asked,
                 Some(lexicon::Usage::Writes | lexicon::Usage::Swaps) => op.kind == OpType::Invoke,
                 _ => op.kind == OpType::Invoke && lexicon::may_count(&op.f),
             };
         lacks_data
-            || op.time.is_none() && has_clock(value)
             || self.roles.iter().any(|role| match role {
                 Role::Key => op.key.is_none(),
                 Role::Final => lexicon::truth(value) == Some(true),
@@ -174,12 +246,4 @@ impl Extra {
                 _ => false,
             })
     }
-}
-
-/// Whether the value is an object with a member that could be the time of its event.
-fn has_clock(value: &Value) -> bool {
-    let is_clock = |(name, member): &(Value, Value)| {
-        name.as_name().is_some_and(lexicon::is_clock) && Written::of(member).is_some()
-    };
-    matches!(value, Value::Map(members) if members.iter().any(is_clock))
 }

@@ -47,6 +47,7 @@ fn mark_last_reads(lines: &mut [Line]) {
 
 /// Turns each refused compare-and-set that answers a value into a read of that value. Returns
 /// whether one answers the value that it expected. Such a call stays a refusal if those are judged.
+/// A call that says that it swapped, although it found another value, contradicts itself.
 fn read_refusals(lines: &mut [Line], map: &Map) -> bool {
     let mut has_matched = false;
     let mut ops = lines.iter().map(|line| &line.op);
@@ -65,8 +66,13 @@ fn read_refusals(lines: &mut [Line], map: &Map) -> bool {
                 key,
                 value,
                 is_expected,
+                has_swapped,
             }) = found(&lines[asked].op, op)
         {
+            if has_swapped {
+                lines[at].op.mark_contradiction(value);
+                continue;
+            }
             has_matched |= is_expected;
             if is_expected && map.failed_cas_informs == Some(true) {
                 (lines[at].op.kind, lines[at].op.error) = (OpType::Fail, None);
@@ -93,6 +99,7 @@ struct Found {
     key: Option<Value>,
     value: Value,
     is_expected: bool,
+    has_swapped: bool,
 }
 
 fn found(asked: &Op, answered: &Op) -> Option<Found> {
@@ -116,6 +123,7 @@ fn found(asked: &Op, answered: &Op) -> Option<Found> {
         _ => value,
     };
     let says_so = swaps::is_refusal(value);
+    let has_swapped = answered.kind == OpType::Ok && swaps::is_success(value);
     let inside = swaps::found_in(value).filter(|_| swaps::arguments(value).is_none());
     let value = inside.unwrap_or(value);
     let is_refused = match answered.kind {
@@ -134,5 +142,6 @@ fn found(asked: &Op, answered: &Op) -> Option<Found> {
         key: key.cloned(),
         value: value.clone(),
         is_expected: value == old,
+        has_swapped,
     })
 }

@@ -3,8 +3,8 @@
 //! The reader first collects all records in a [`table`]. It then gives each field a role, finds the
 //! calls, and decides how each one ended. A [`Map`] overrides any of these steps.
 //!
-//! Reading fails closed. Every field, status and result is used or known not to matter. Anything
-//! else ends in a [`refusal`] that names it and offers the maps that settle it.
+//! Reading fails closed. Every field, status and result is used, known not to matter, or used in a
+//! rival reading. Anything else ends in a [`refusal`], which offers the maps that settle it.
 
 mod calls;
 mod clock;
@@ -13,6 +13,7 @@ mod data;
 mod failures;
 mod functions;
 mod guesses;
+mod habits;
 mod leftovers;
 mod omitted;
 mod outcomes;
@@ -23,6 +24,7 @@ mod shapes;
 mod spans;
 mod table;
 mod versions;
+mod wrapped;
 mod wrapper;
 mod zeros;
 
@@ -41,7 +43,8 @@ use super::times;
 use crate::history::{Op, OpType, Process, Value};
 use calls::{Call, Calls};
 use clock::Clock;
-use data::{Data, Habits};
+use data::Data;
+use habits::Habits;
 use leftovers::Gaps;
 use refusal::Settled;
 use roles::Roles;
@@ -170,7 +173,7 @@ impl Layout {
         guesses
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));
-        let habits = data::habits(&table, &roles, &calls);
+        let habits = habits::of(&table, &roles, &calls);
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
             if habits.may_answer_totals() {
                 function.with_total(&table.map, guesses);
@@ -187,10 +190,16 @@ impl Layout {
         };
         guesses.rivals.extend(layout.events.arrangement.rivals());
         let gaps = layout.gaps()?;
-        let rivals = leftovers::settle((&layout.table, &mut layout.roles), &layout.calls, &gaps)?;
+        let (rivals, ignored) =
+            leftovers::settle(&layout.data(), &layout.calls, &layout.clock, &gaps)?;
+        for column in ignored {
+            layout.roles.give(column, Role::Ignore);
+        }
+        guesses.rivals.extend(rivals);
+        guesses.rivals.extend(layout.data().rivals());
         guesses
             .rivals
-            .extend(rivals.into_iter().chain(layout.data().rivals()));
+            .extend(wrapped::rivals(&layout.data(), &layout.calls));
         layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
         layout.describe(guesses);
         Ok(layout)
@@ -207,6 +216,7 @@ impl Layout {
         guesses.map.dates = asked.dates;
         guesses.map.finals = asked.finals;
         guesses.map.current.clone_from(&asked.current);
+        guesses.map.flags.clone_from(&asked.flags);
         guesses.map.nil.clone_from(&asked.nil);
         guesses.notes.extend(self.data().unjudged(&self.calls));
         let mut units = times::UNITS.into_iter();
@@ -307,7 +317,6 @@ impl Layout {
         let row = row.unwrap_or_default();
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
-        let removes = ["delete", "del", "remove"].contains(&&*function.name);
         let found = data.found_by_refusal(&call);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
@@ -317,7 +326,7 @@ impl Layout {
                 (OpType::Ok, self.zeros.in_result(&data, &call, result))
             }
             Meaning::Absent if function.usage == Usage::Reads => (OpType::Ok, argument),
-            Meaning::Absent if removes => (OpType::Ok, Value::Bool(false)),
+            Meaning::Absent if function.removes() => (OpType::Ok, Value::Bool(false)),
             Meaning::Absent | Meaning::Fail => (OpType::Fail, argument),
             Meaning::No if function.usage == Usage::Swaps => (OpType::Fail, Value::Bool(false)),
             Meaning::No => (OpType::Ok, Value::Bool(false)),
@@ -332,6 +341,10 @@ impl Layout {
                 .find_map(|role| self.clock.exact(fields, event.at as Row, role)),
             false => Some(event.at),
         };
+        let may_have_error = kind != OpType::Ok
+            || call.outcome == Meaning::Ok
+                && self.roles.has(Role::Error)
+                && self.roles.type_decides(&self.table, row);
         let op = Op {
             time: time.map(times::nanoseconds),
             kind,
@@ -340,7 +353,7 @@ impl Layout {
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
             // An error would leave open whether the store has compared the value.
-            error: (matches!(kind, OpType::Fail | OpType::Info) && call.outcome != Meaning::No)
+            error: (is_end && may_have_error && call.outcome != Meaning::No)
                 .then(|| failures::error_of(fields, row).map(|(_, error)| error.clone()))
                 .flatten(),
             ..Op::default()

@@ -5,6 +5,7 @@
 
 mod answer;
 pub(crate) mod bank;
+mod clients;
 
 use std::sync::LazyLock;
 
@@ -14,6 +15,8 @@ use smol_str::SmolStr;
 use super::times;
 use crate::history::{OpType, Value};
 pub(super) use answer::Answer;
+pub(crate) use clients::process;
+pub(super) use clients::{is_client, numbered};
 
 /// Normalizes a name by lowercasing it and removing word separators.
 pub(crate) fn plain(name: &str) -> SmolStr {
@@ -358,8 +361,13 @@ pub(super) fn truth(value: &Value) -> Option<bool> {
     }
 }
 
+/// Whether the value is one that Go and C write for a field that is not in use.
+pub(super) fn is_zero(value: &Value) -> bool {
+    matches!(value, Value::Nil | Value::Int(0)) || value.as_name() == Some("")
+}
+
 /// Whether the value of an error field means "no error".
-pub(super) fn is_no_error(value: &Value) -> bool {
+pub(crate) fn is_no_error(value: &Value) -> bool {
     match value {
         Value::Nil | Value::Bool(false) | Value::Int(0) => true,
         value => value.as_name().is_some_and(|word| {
@@ -413,12 +421,12 @@ impl Usage {
         const FUNCTIONS: [(Usage, &str); 7] = [
             (
                 Usage::Reads,
-                "read get r load fetch lookup select readall members list balance dequeue pop \
+                "read get r load fetch lookup select readall members list balance dequeue deq pop \
                  take poll consume receive recv drain deletemin generate nextid",
             ),
             (
                 Usage::Writes,
-                "write put set w store update enqueue push offer produce publish",
+                "write put set w store update enqueue enq push offer produce publish",
             ),
             (
                 Usage::Updates,
@@ -459,37 +467,6 @@ pub(super) fn may_count(f: &str) -> bool {
 /// Whether a field with this name holds the text of a status.
 pub(super) fn is_message(name: &str) -> bool {
     lists("message msg reason detail", &plain(name))
-}
-
-/// Whether this is a word for a client.
-pub(super) fn is_client(word: &str) -> bool {
-    lists(
-        "client worker thread process session goroutine actor",
-        &plain(word),
-    )
-}
-
-/// Extracts the number from a client name such as `client-3` or `worker 3`.
-pub(super) fn numbered(name: &str) -> Option<i64> {
-    // Languages that have only floats may write client 3 as `3.0`.
-    let name = name.strip_suffix(".0").unwrap_or(name);
-    let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
-    let word = &name[..name.len() - digits.len()];
-    let number = digits.parse().ok()?;
-    (word.is_empty() || is_client(word)).then_some(number)
-}
-
-/// Maps a client's name or number to a process ID.
-pub(crate) fn process(value: &Value) -> Option<i64> {
-    let name = match value {
-        Value::Int(id) => return Some(*id),
-        value => value.as_name().filter(|name| !name.is_empty())?,
-    };
-    // The ID only has to be unique, so hash the name. 32-bit FNV-1a keeps IDs short.
-    let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
-        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
-    });
-    Some(numbered(name).unwrap_or_else(|| i64::from(hash)))
 }
 
 #[cfg(test)]

@@ -30,6 +30,8 @@ pub struct Map {
     pub(super) void: Vec<String>,
     /// Functions that answer the current value if they are refused.
     pub(super) current: Vec<String>,
+    /// Functions whose results 1 and 0 mean true and false.
+    pub(super) flags: Vec<String>,
     /// Values that clients cannot tell from nil.
     pub(crate) nil: Vec<String>,
     /// Whether each client's last read is final, or none is.
@@ -44,6 +46,8 @@ pub struct Map {
     pub(super) is_whole: bool,
     /// What `--failed-cas-informs` says. No entry sets this.
     pub(super) failed_cas_informs: Option<bool>,
+    /// Whether the caller checks the rivals. No entry sets this.
+    pub(super) checks_rivals: bool,
 }
 
 /// What it means if a client's call begins at the time at which its last one ended. By default, it
@@ -107,6 +111,7 @@ impl Map {
         self.records.extend(other.records.iter().cloned());
         self.void.extend(other.void.iter().cloned());
         self.current.extend(other.current.iter().cloned());
+        self.flags.extend(other.flags.iter().cloned());
         self.nil.extend(other.nil.iter().cloned());
         self.finals = other.finals.or(self.finals);
         self.dates = other.dates.or(self.dates);
@@ -114,6 +119,7 @@ impl Map {
         self.by_time = other.by_time.or(self.by_time);
         self.ties = other.ties.or(self.ties);
         self.is_whole |= other.is_whole;
+        self.checks_rivals |= other.checks_rivals;
         self.failed_cas_informs = other.failed_cas_informs.or(self.failed_cas_informs);
     }
 
@@ -147,6 +153,16 @@ impl Map {
         self.is_whole
     }
 
+    /// Says that the caller checks the [rivals](super::OpReader::rivals) of a reading. A field of
+    /// unknown use is then no reason to refuse a file.
+    #[doc(hidden)]
+    pub fn with_rivals() -> Map {
+        Map {
+            checks_rivals: true,
+            ..Map::default()
+        }
+    }
+
     /// Says whether a failed compare-and-set proves that the value was not the expected one.
     pub fn of_failed_cas(informs: bool) -> Map {
         Map {
@@ -172,6 +188,17 @@ impl Map {
             current: vec![f.to_owned()],
             ..Map::default()
         }
+    }
+
+    pub(crate) fn of_flag(f: &str) -> Map {
+        Map {
+            flags: vec![f.to_owned()],
+            ..Map::default()
+        }
+    }
+
+    pub(crate) fn answers_flag(&self, f: &str) -> bool {
+        self.flags.iter().any(|flag| flag.eq_ignore_ascii_case(f))
     }
 
     pub(crate) fn of_nil(word: &str) -> Map {
@@ -245,10 +272,11 @@ impl Map {
             || !self.records.is_empty()
     }
 
+    /// Whether it ignores the field, or an object around it.
     pub(super) fn ignores(&self, field: &str) -> bool {
-        self.fields
-            .iter()
-            .any(|(role, known)| *role == Role::Ignore && known == field)
+        let is_inside = |rest: &str| rest.is_empty() || rest.starts_with('.');
+        let mut ignored = self.fields.iter().filter(|(role, _)| *role == Role::Ignore);
+        ignored.any(|(_, known)| field.strip_prefix(known).is_some_and(is_inside))
     }
 
     /// What the last matching entry says about a word.
@@ -310,6 +338,9 @@ impl Map {
     fn said_of(&self, op: &Op) -> Option<Meaning> {
         let name = match (op.kind, &op.error) {
             _ if self.words.is_empty() || !may_be_client(&op.process) => None,
+            (OpType::Ok, Some(error)) if self.overrules(op, error).is_some() => {
+                self.overrules(op, error)
+            }
             (OpType::Ok, _) => match result_of(&op.value, op.key.is_none()) {
                 Value::Int(_) if self.words.iter().all(|w| w.field != "result") => None,
                 Value::Nil | Value::List(_) | Value::Set(_) | Value::Packed(_) => None,
@@ -323,6 +354,29 @@ impl Map {
             _ => None,
         };
         Meaning::from_name(name?)
+    }
+
+    /// The outcome that an entry gives an update which has both the type `ok` and an error.
+    fn overrules(&self, op: &Op, error: &Value) -> Option<&str> {
+        let exact = self.meaning("error", &word_of(error));
+        let said = exact.or_else(|| self.meaning_of_part(error));
+        said.filter(|name| {
+            ["fail", "info"].contains(name) && Usage::of(&op.f) != Some(Usage::Reads)
+        })
+    }
+
+    /// Turns the results 1 and 0 into true and false, as the `flag=` entries say.
+    pub(super) fn read_flag(&self, op: &mut Op) {
+        if op.kind != OpType::Ok || !self.answers_flag(&op.f) {
+            return;
+        }
+        let result = match &mut op.value {
+            Value::List(pair) if pair.len() == 2 && op.key.is_none() => &mut pair[1],
+            result => result,
+        };
+        if let Value::Int(count @ 0..=1) = result {
+            *result = Value::Bool(*count == 1);
+        }
     }
 
     /// Whether [`Map::reinterpret`] changes the event.

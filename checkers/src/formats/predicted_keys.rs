@@ -201,6 +201,7 @@ impl Outline {
         }
         fields.mark_seen(self.seen);
         fields.finish(0, context).ok()?;
+        map.cursor().extras().pass(op);
         self.missed = 0;
         Some(text.len() - rest.len() + 1)
     }

@@ -83,6 +83,27 @@ pub(crate) fn is_refusal(answer: &Value) -> bool {
         if is_failure(name) && !matches!(value, Value::Bool(_)))
 }
 
+/// The answer of a compare-and-set that says both that it swapped and what it found.
+pub(crate) fn success_that_found(value: Value) -> Value {
+    let members = [("swapped", Value::Bool(true)), ("current", value)];
+    Value::Map(
+        members
+            .map(|(name, member)| (Value::str(name), member))
+            .into(),
+    )
+}
+
+/// Whether an answer is an object with a flag that says that the call swapped.
+pub(crate) fn is_success(answer: &Value) -> bool {
+    let says_so = |(name, value): &(Value, Value)| {
+        let name = word_of(name);
+        let is_flag =
+            Role::Applied.fits(&name) || matches!(lexicon::flag(&name), Some([Meaning::Ok, _]));
+        is_flag && *value == Value::Bool(true)
+    };
+    matches!(answer, Value::Map(members) if members.iter().any(says_so))
+}
+
 /// The one member of an answer that may be the value which the call found, as in
 /// `{"ok": false, "current": 4}`.
 pub(crate) fn found_in(answer: &Value) -> Option<&Value> {

@@ -107,6 +107,13 @@ impl Written {
             Value::BigNumber(digits) => decimal(digits),
             Value::Tagged(tag, date) if &**tag == "inst" => Written::of(date),
             Value::Map(members) => spelled::object(members).map(Written::Nanoseconds),
+            Value::List(parts) => match parts.as_slice() {
+                [Value::Int(seconds), Value::Int(nanos @ 0..1_000_000_000)] => {
+                    let whole = seconds.checked_mul(1_000_000_000)?;
+                    whole.checked_add(*nanos).map(Written::Nanoseconds)
+                }
+                _ => None,
+            },
             value => {
                 let text = value.as_name()?.trim();
                 decimal(text).or_else(|| spelled::text(text))

@@ -156,3 +156,23 @@ impl OpError {
         )
     }
 }
+
+/// The tag of the error that marks a contradiction.
+const FOUND: &str = "faultbench/found";
+
+impl Op {
+    /// Says that this compare-and-set has swapped, although it found an unexpected value.
+    pub(crate) fn mark_contradiction(&mut self, found: Value) {
+        self.error = Some(Value::Tagged(FOUND.into(), Box::new(found)));
+    }
+
+    /// The value with which this completion is marked.
+    pub(crate) fn contradiction(&self) -> Option<&Value> {
+        match &self.error {
+            Some(Value::Tagged(tag, found)) if self.kind == OpType::Ok && &**tag == FOUND => {
+                Some(found)
+            }
+            _ => None,
+        }
+    }
+}

@@ -37,6 +37,7 @@ pub(super) fn is_read(f: &str) -> bool {
             | "fetch"
             | "lookup"
             | "dequeue"
+            | "deq"
             | "pop"
             | "take"
             | "poll"
@@ -93,6 +94,9 @@ impl Clues {
                 self.swap_failed(op, swaps::arguments(&op.value).is_none());
             }
             return;
+        }
+        if let Some(error) = op.error.as_ref().filter(|_| op.kind == OpType::Ok) {
+            self.errors.see_success(op, error);
         }
         if op.kind == OpType::Invoke && !self.has_argument {
             self.has_argument = !op.value.is_nil();
@@ -262,6 +266,7 @@ impl Clues {
         understood
             .alternatives
             .extend(self.errors.as_lost_answers(map));
+        understood.alternatives.extend(self.errors.as_failures(map));
         if self.has_refused_swap && is_register && map.failed_cas_informs().is_none() {
             understood.alternatives.push(Rival::of_failed_cas().into());
         }

@@ -74,6 +74,9 @@ struct Habit {
     first: Option<Op>,
     /// Whether it is a compare-and-set that may answer the value that it found.
     may_show_value: bool,
+    /// Whether such a success answers 1, and whether one answers neither 1 nor 0.
+    has_one: bool,
+    has_other: bool,
 }
 
 #[derive(Debug, Default)]
@@ -155,6 +158,8 @@ impl Echoes {
         habit.may_show_value |= is_value && Usage::of(&op.f) == Some(Usage::Swaps);
         if op.kind == OpType::Ok {
             habit.news += usize::from(is_early);
+            habit.has_one |= *answer == Value::Int(1);
+            habit.has_other |= !matches!(answer, Value::Int(0 | 1));
             habit.first.get_or_insert_with(|| op.clone());
         }
     }
@@ -178,6 +183,13 @@ impl Echoes {
         for habit in self.ignored(understood, map) {
             if habit.may_show_value {
                 habit.offer_current(understood);
+            }
+            if habit.has_one && !habit.has_other && habit.echoes == 0 {
+                let f = &habit.f;
+                let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
+                let [void, flag] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);
+                let both = Alternative::both_ways(&question, void, flag);
+                understood.alternatives.extend(both);
             }
             let ignored = format!("`{}` operations whose responses are ignored", habit.f);
             if let Some(Op { index, value, .. }) = &habit.first

@@ -1,16 +1,17 @@
-//! Finds errors whose text leaves the outcome open: a read may have found nothing, and a write that
-//! is said to have failed may only have lost its answer.
+//! Finds errors that leave the outcome open: a read may have found nothing, a write that is said to
+//! have failed may only have lost its answer, and one that is said to have succeeded may not have.
 
 use super::alternative::{Alternative, Choice};
 use crate::formats::Map;
 use crate::formats::hints::{ErrorText, Unclear, shows_value};
-use crate::formats::lexicon::{Meaning, Usage};
+use crate::formats::lexicon::{self, Meaning, Usage};
 use crate::{Op, OpType, Value};
 
 #[derive(Debug, Default)]
 pub(super) struct Errors {
     of_reads: Unclear,
     of_failed_writes: Unclear,
+    of_successes: Unclear,
     /// A note on the first error that seems to show a stored value.
     pub with_value: Option<String>,
 }
@@ -37,6 +38,30 @@ impl Errors {
         if op.kind == OpType::Fail && !matches!(&*op.f, "read" | "get") {
             self.of_failed_writes.see(error, ErrorText::lost_answer);
         }
+    }
+
+    /// Notes the error of a call that succeeded. Jepsen's own, which are keywords, are remarks.
+    #[cold]
+    pub fn see_success(&mut self, op: &Op, error: &Value) {
+        let is_text = matches!(error, Value::Str(_) | Value::Int(_));
+        if is_text && !lexicon::is_no_error(error) && Usage::of(&op.f) != Some(Usage::Reads) {
+            self.of_successes.see(error, ErrorText::gist);
+        }
+    }
+
+    /// The readings in which such a call has an unknown outcome, or has failed.
+    pub fn as_failures(&self, map: &Map) -> impl Iterator<Item = Alternative> {
+        [Meaning::Info, Meaning::Fail]
+            .into_iter()
+            .filter_map(|other| {
+                Some(Alternative {
+                    question: "whether an operation with the type `ok` and an error succeeded"
+                        .into(),
+                    this: Choice::Map(self.of_successes.entries(map, Meaning::Ok)?),
+                    other: Choice::Map(self.of_successes.entries(map, other)?),
+                    is_stricter: other == Meaning::Fail,
+                })
+            })
     }
 
     /// The reading in which such reads found nothing.

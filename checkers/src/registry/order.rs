@@ -4,7 +4,7 @@
 //! earlier. In any other file, times that go back mean that it was written out of order.
 
 use super::alternative::{Alternative, Choice};
-use crate::formats::Map;
+use crate::formats::{Map, Rival};
 use crate::{Op, OpType};
 
 /// What the events so far say about their order.
@@ -15,6 +15,9 @@ pub struct Order {
     last: i64,
     next_index: u64,
     has_restarted_indices: bool,
+    /// The index of the first event, and whether another has it too.
+    first_index: Option<u64>,
+    has_equal_indices: bool,
     /// The furthest that a time lay behind an earlier event's.
     lag_max: i64,
     /// Whether time went back anywhere but at the first call of a client.
@@ -29,11 +32,15 @@ impl Order {
     /// `is_known` means that the event's client has had an event before.
     #[inline(always)]
     pub(super) fn see(&mut self, is_known: bool, op: &Op) {
+        if op.index < self.next_index || self.first_index.is_none() {
+            self.has_restarted_indices |= self.first_index.is_some();
+            self.has_equal_indices |= self.first_index == Some(op.index);
+            self.first_index.get_or_insert(op.index);
+        }
+        self.next_index = op.index.saturating_add(1);
         let Some(time) = op.time else {
             return;
         };
-        self.has_restarted_indices |= op.index < self.next_index;
-        self.next_index = op.index.saturating_add(1);
         if self.first.is_none() {
             (self.first, self.latest) = (Some(time), time);
         } else if time.wrapping_sub(self.last).cast_unsigned() >= Order::PAUSE {
@@ -69,6 +76,9 @@ impl Order {
             [is_sorted, !is_sorted].map(|by_time| Choice::Map(Map::of_order(by_time)));
         let span = self.latest.saturating_sub(self.first.unwrap_or_default());
         match (self.lag_max, is_sorted) {
+            (0, _) if span == 0 && self.has_restarted_indices && !self.has_equal_indices => {
+                Rival::of_indices().map(Alternative::from).into()
+            }
             (0, _) => Vec::new(),
             // Logs that follow one another say nothing by their order.
             (_, true) if !self.is_interleaved => Vec::new(),

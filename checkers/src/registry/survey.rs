@@ -220,8 +220,8 @@ impl Survey {
     }
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
-    /// their transactions are objects, only one event of a call has its key, or false may have been
-    /// left out of their answers.
+    /// their transactions are objects, only one event of a call has its key, false may have been
+    /// left out of their answers, or their results may be wrapped in objects.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;
@@ -232,6 +232,7 @@ impl Survey {
         let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
         self.lacks_arguments()
             || may_omit_false(&calls)
+            || may_wrap_results(&calls)
             || calls.iter().any(|op| op.f == "txn" && has_objects(op))
             || keys.is_some_and(|(asked, answered)| asked != answered)
     }
@@ -309,6 +310,18 @@ fn may_omit_false(calls: &[&Op]) -> bool {
         let may_decline = |it| !matches!(it, Usage::Reads | Usage::Other);
         !no.contains(f) && Usage::of(f).is_some_and(may_decline)
     })
+}
+
+/// Whether reads return objects, although clients write only numbers and texts.
+fn may_wrap_results(calls: &[&Op]) -> bool {
+    let values = |kind, usage| {
+        let is_wanted = move |op: &&&Op| op.kind == kind && Usage::of(&op.f) == Some(usage);
+        calls.iter().filter(is_wanted).map(|op| &op.value)
+    };
+    let mut written = values(OpType::Invoke, Usage::Writes).peekable();
+    written.peek().is_some()
+        && written.all(|value| matches!(value, Value::Int(_) | Value::Str(_)))
+        && values(OpType::Ok, Usage::Reads).any(|value| matches!(value, Value::Map(_)))
 }
 
 #[inline(never)]

@@ -275,11 +275,15 @@ const VOCABULARIES: &[(&str, &[Names])] = &[
         &[
             (
                 "enqueue",
-                &["push", "offer", "produce", "publish", "put", "send", "add"],
+                &[
+                    "enq", "push", "offer", "produce", "publish", "put", "send", "add",
+                ],
             ),
             (
                 "dequeue",
-                &["take", "poll", "consume", "receive", "recv", "pop", "get"],
+                &[
+                    "deq", "take", "poll", "consume", "receive", "recv", "pop", "get",
+                ],
             ),
         ],
     ),

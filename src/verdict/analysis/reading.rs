@@ -53,6 +53,7 @@ const SORTED: &str = "events merged by their times, which go back in the file; u
 impl Choices {
     pub fn of(request: &Request) -> Choices {
         let mut map = request.map.clone();
+        map.add(&Map::with_rivals());
         if request.params.failed_cas_informs {
             map.add(&Map::of_failed_cas(true));
         }

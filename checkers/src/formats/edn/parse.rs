@@ -70,7 +70,7 @@ impl<'t> Edn<'t> {
         let is_complete = fields.is_complete();
         let parsed = fields.finish(start, context);
         match self.cursor.extras() {
-            extras if extras.current.is_empty() => parsed,
+            extras if extras.current.is_empty() => parsed.map(|()| extras.pass(op)),
             extras => extras.account(parsed, is_complete, op, start),
         }
     }

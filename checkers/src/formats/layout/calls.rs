@@ -50,6 +50,8 @@ pub(super) struct Calls {
     pub may_overlap: bool,
     /// Whether some calls name no client.
     pub lack_clients: bool,
+    /// Whether a client began a call before its last one ended, and no ID tells them apart.
+    pub have_overlapped: bool,
     /// The pending call of each client or ID.
     open: FxHashMap<String, usize>,
     names: FxHashMap<String, i64>,
@@ -154,7 +156,7 @@ impl Calls {
             None => (here, here, Meaning::Ok),
             Some(None) => return refuse(["an operation without `type`", "one in every record"]),
             Some(Some(Meaning::Invoke)) => {
-                self.open.insert(link, self.all.len());
+                self.have_overlapped |= self.open.insert(link, self.all.len()).is_some();
                 (here, None, Meaning::Info)
             }
             Some(Some(Meaning::Info)) if self.is_note(f, &link) => (None, here, Meaning::Info),

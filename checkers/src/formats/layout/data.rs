@@ -2,122 +2,24 @@
 //! of them.
 
 use std::borrow::Cow;
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use rustc_hash::FxHashSet;
-
 use super::calls::{Call, Calls};
-use super::functions::{Function, is_zero};
+use super::functions::Function;
+use super::habits::Habits;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
-use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage};
+use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
-
-/// How the calls of one function use the fields.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Habits {
-    /// Whether any call has a result field, even one that is zero.
-    has_result_field: bool,
-    /// Whether any result is neither zero nor an empty string.
-    has_results: bool,
-    /// How many results are a number other than zero, and how many of these equal their amount.
-    numbers: usize,
-    echoes: usize,
-    /// Whether it is a write that answers with values of the store. The registry then finds out
-    /// what they mean.
-    answers_values: bool,
-    /// The flags that answer its calls. Other functions may leave the same flags at false.
-    flags: Vec<Col>,
-}
-
-/// If at least this many results equal their amounts, and none differs, they may be echoes.
-const ECHOES_MIN: usize = 3;
-
-impl Habits {
-    pub fn may_answer_totals(&self) -> bool {
-        self.numbers > self.echoes || (1..ECHOES_MIN).contains(&self.echoes)
-    }
-}
 
 pub(super) struct Data<'a> {
     pub table: &'a Table,
     pub roles: &'a Roles,
     pub functions: &'a [Function],
     pub habits: &'a [Habits],
-}
-
-/// The habits of each function.
-pub(super) fn habits(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
-    let left_out = if table.map.omits_zero(Role::Value) { 0 } else { 1 };
-    let mut all = vec![Habits::default(); calls.functions.all.len()];
-    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
-        let (Some(row), habits) = (call.answered(), &mut all[call.f as usize]) else {
-            continue;
-        };
-        for result in roles
-            .all(Role::Result)
-            .iter()
-            .filter_map(|at| table.whole(row, *at))
-        {
-            habits.has_result_field = true;
-            habits.has_results |= !is_zero(&result);
-            if let Some(number) = result.as_int().filter(|number| *number != 0) {
-                let amount = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
-                let amount = amount.and_then(Value::as_int).unwrap_or(left_out);
-                habits.numbers += 1;
-                habits.echoes += usize::from(amount == number);
-            }
-        }
-        for role in [Role::Found, Role::Applied] {
-            for column in roles.all(role) {
-                let truth = table.cell(row, *column).and_then(lexicon::truth);
-                let answers = match (role, calls.functions.all[call.f as usize].usage) {
-                    (Role::Found, Usage::Reads | Usage::Asks) => truth.is_some(),
-                    (Role::Applied, Usage::Swaps | Usage::Tries) => truth.is_some(),
-                    (_, Usage::Reads) | (Role::Found, Usage::Writes | Usage::Swaps) => false,
-                    _ => truth == Some(true),
-                };
-                if answers && !habits.flags.contains(column) {
-                    habits.flags.push(*column);
-                }
-            }
-        }
-    }
-    for f in answering_values(table, roles, calls) {
-        all[f as usize].answers_values = !roles.has(Role::Version);
-    }
-    all
-}
-
-/// The writing functions that answer with what another call wrote. 0 and 1 may be counts, unless
-/// the function also answers with nothing.
-fn answering_values(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
-    let argument = |call: &Call| roles.cell(table, call.asked()?, Role::Value);
-    let answer = |call: &Call| {
-        let shared = roles.cell(table, call.answered()?, Role::Value);
-        let result = roles.cell(table, call.answered()?, Role::Result);
-        result.or(shared.filter(|_| roles.are_events))
-    };
-    let writes = calls.all.iter().filter(|call| {
-        let function = &calls.functions.all[call.f as usize];
-        let replaces = ["write", "put", "set", "w", "store", "update", "append"];
-        replaces.contains(&&*function.name) && !table.map.is_void(&function.name)
-    });
-    let acknowledged = writes.clone().filter(|call| call.outcome == Meaning::Ok);
-    let blank = acknowledged.clone().filter(|call| answer(call).is_none());
-    let blank: FxHashSet<u32> = blank.map(|call| call.f).collect();
-    let written = LazyCell::new(|| FxHashSet::from_iter(writes.filter_map(argument).map(word_of)));
-    let answering = acknowledged.filter(|call| match answer(call) {
-        None | Some(Value::Bool(_)) => false,
-        Some(Value::Int(0 | 1)) if !blank.contains(&call.f) => false,
-        Some(value) if is_zero(value) || argument(call) == Some(value) => false,
-        Some(value) => written.contains(&word_of(value)),
-    });
-    answering.map(|call| call.f).collect()
 }
 
 impl Data<'_> {
@@ -371,20 +273,28 @@ impl Data<'_> {
             (Usage::Swaps, Some(true), Some((column, result)))
                 if self.is_news(call, argument, &result, column) =>
             {
-                Err(self.unused(function, (row, column), &result))
+                Ok(swaps::success_that_found(result.into_owned()))
             }
             (_, Some(flag), _) => Ok(Value::Bool(flag)),
+            (_, _, Some((_, result)))
+                if self.table.map.answers_flag(&function.name) && result.as_int().is_some() =>
+            {
+                Ok(result.into_owned())
+            }
             (_, _, Some((column, result))) if !self.is_void(call, &result, column) => {
                 let is_news = *result != *argument && !matches!(*result, Value::Bool(_));
                 let has_no_use = matches!(function.usage, Usage::Writes | Usage::Swaps);
+                let is_count =
+                    matches!(*result, Value::Int(0 | 1)) && !habits.has_other_than_counts;
                 let is_current = self.table.map.answers_current(&function.name)
                     && (!matches!(*result, Value::Map(_)) || swaps::found_in(&result).is_some());
-                if is_news && has_no_use && !self.roles.are_standard && !is_current {
+                if is_news && has_no_use && !self.roles.are_standard && !is_current && !is_count {
                     return Err(self.unused(function, (row, column), &result));
                 }
                 Ok(result.into_owned())
             }
             (Usage::Asks | Usage::Tries, ..) if function.name != "txn" => Ok(Value::Nil),
+            _ if habits.tells_absence && argument.is_nil() => Ok(Value::Bool(true)),
             _ => Ok(argument.clone()),
         }
     }
@@ -400,7 +310,13 @@ impl Data<'_> {
     pub fn flag(&self, call: &Call) -> Option<bool> {
         let column = self.habits[call.f as usize].flags.first()?;
         let cell = self.table.cell(call.answered()?, *column);
-        Some(cell.and_then(lexicon::truth).unwrap_or(false))
+        let has_data = || {
+            self.usage(call) == Usage::Reads
+                && self
+                    .telling_result(call)
+                    .is_some_and(|(_, result)| !is_zero(&result))
+        };
+        Some(cell.and_then(lexicon::truth).unwrap_or_else(has_data))
     }
 
     /// A result that is more than a flag or a status.

@@ -10,7 +10,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::fields::is_transaction;
-use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write};
+use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write, is_zero};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::names::interned;
 use crate::history::Value;
@@ -26,6 +26,10 @@ impl Function {
     /// Its name before [`Self::with_total`], by which a map refers to it.
     pub fn name_in_map(&self) -> &str {
         self.renamed.as_deref().unwrap_or(&self.name)
+    }
+
+    pub fn removes(&self) -> bool {
+        ["delete", "del", "remove"].contains(&&*self.name)
     }
 
     /// Renames a command that answers a number, if Redis and memcached define that to be the new
@@ -51,11 +55,6 @@ impl Function {
 pub(super) struct Functions {
     pub all: Vec<Function>,
     by_word: FxHashMap<String, u32>,
-}
-
-/// Whether the value is one that Go and C write for a field that is not in use.
-pub(super) fn is_zero(value: &Value) -> bool {
-    matches!(value, Value::Nil | Value::Int(0)) || value.as_name() == Some("")
 }
 
 impl Functions {

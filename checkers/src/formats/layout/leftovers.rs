@@ -1,14 +1,20 @@
-//! Accounts for the fields that have no role. Each must be known not to matter.
+//! Accounts for the fields of a table that have no role. Each is harmless, or is used in a rival
+//! reading. If the calls need it, or nothing tells what it is, the file is refused.
+
+use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
+use super::clock::Clock;
+use super::data::Data;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
 use super::zeros;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
-use crate::formats::possible_time::PossibleTime;
-use crate::history::{Process, Value};
+use crate::formats::times::{PER_NANOSECOND, Written};
+use crate::formats::unused::{self, End, Event, Reading, Unused};
+use crate::history::Value;
 
 /// What the calls lack, although their functions need it.
 #[derive(Debug, Default)]
@@ -24,26 +30,48 @@ pub(super) struct Gaps {
 struct Spread {
     rows: usize,
     first: Row,
+    requests: usize,
     answers: usize,
+    successes: usize,
     answers_to_reads: usize,
     of_swaps: usize,
 }
 
-/// Ignores the fields that cannot change a verdict, and refuses the file if there is any other.
-/// Returns the readings in which an ignored field of Jepsen's events is the key or the time.
+impl Spread {
+    /// That of a field which every record has.
+    fn of_all(calls: &Calls) -> Spread {
+        let count = |is_so: fn(&&Call) -> bool| calls.all.iter().filter(is_so).count();
+        Spread {
+            rows: calls.all.iter().flat_map(Call::rows).count() + calls.strays.len(),
+            requests: count(|call| call.asked.is_some()),
+            answers: count(|call| call.answered.is_some()),
+            successes: count(|call| call.outcome == Meaning::Ok),
+            ..Spread::default()
+        }
+    }
+
+    /// Whether the field is in just all records, requests, answers or successes.
+    fn is_everywhere(&self, all: &Spread) -> bool {
+        let pairs = [
+            [self.rows, all.rows],
+            [self.requests, all.requests],
+            [self.answers, all.answers],
+            [self.successes, all.successes],
+        ];
+        pairs.contains(&[self.rows; 2])
+    }
+}
+
+/// Returns the readings that use a field without a role, and all such fields.
 pub(super) fn settle(
-    (table, roles): (&Table, &mut Roles),
+    data: &Data,
     calls: &Calls,
+    clock: &Clock,
     gaps: &Gaps,
-) -> Settled<Vec<Rival>> {
+) -> Settled<(Vec<Rival>, Vec<Col>)> {
+    let (table, roles) = (data.table, data.roles);
     let spreads = spreads(table, calls);
-    let answered = calls
-        .all
-        .iter()
-        .filter(|call| call.answered.is_some())
-        .count();
-    let asked = calls.all.iter().filter(|call| call.asked.is_some()).count();
-    let rows = calls.all.iter().flat_map(Call::rows).count() + calls.strays.len();
+    let totals = Spread::of_all(calls);
     let left = roles.left(table);
     if let Some(row) = gaps.argument {
         let here = left.iter().filter(|(at, _)| table.cell(row, *at).is_some());
@@ -56,37 +84,154 @@ pub(super) fn settle(
         ];
         return Err(Refusal::of(table, row, words, choices));
     }
+    let unused = watch(data, calls, clock, &left);
+    let keys = roles
+        .all(Role::Key)
+        .iter()
+        .map(|at| &*table.columns[*at].path);
+    let keys = Vec::from_iter(keys);
     let mut rivals = Vec::new();
-    for (at, column) in left {
+    for (number, (at, column)) in left.iter().copied().enumerate() {
         let spread = &spreads[at];
-        let is_everywhere = spread.rows == rows
-            || spread.rows == answered && spread.answers == answered
-            || spread.rows == asked && spread.answers == 0;
+        let is_everywhere = spread.is_everywhere(&totals);
         let could_be_result = gaps.result && spread.answers_to_reads > 0;
+        let is_duration = is_duration((table, roles), calls, clock, at);
+        let is_incidental = is_duration || is_incidental(table, roles, at);
+        let is_constant = column.words.len() == 1 && is_everywhere;
         let is_harmless = spread.rows == 0
-            || column.words.len() == 1 && is_everywhere && (!could_be_result || roles.are_standard)
-            || is_incidental(table, roles, at, spread);
-        let is_extra = || {
-            roles.are_standard
-                && !could_be_old(table, roles, spread)
-                && !could_be_amount((table, roles), calls, at)
-                && !could_be_outcome((table, roles), calls, at)
-        };
+            || is_incidental
+            || is_constant && (!could_be_result || roles.are_standard);
+        let mut readings = unused.readings(number, &keys);
+        if spread.rows == 0 || is_constant || is_duration {
+            readings.clear();
+        }
+        if !is_harmless && !roles.has(Role::Process) && is_everywhere && repeats(table, at, column)
+        {
+            let process = Map::of_field(Role::Process, &column.path);
+            readings.extend(Reading::both_ways("the client", Role::Process, process));
+        }
+        let is_needed = could_be_old(table, roles, spread)
+            || could_be_amount((table, roles), calls, at)
+            || calls.have_overlapped && is_everywhere;
+        let may_go_on = table.map.checks_rivals || readings.is_empty();
+        let is_covered = roles.are_standard
+            || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
-            || !is_harmless && !is_extra()
+            || !is_harmless && (is_needed || !is_covered)
         {
             return Err(refusal((table, roles), at, spread));
         }
-        let could_be_key = !is_harmless || names_places(column, asked);
-        if could_be_key && !roles.has(Role::Key) && spread.rows >= asked && is_scalar(column) {
-            rivals.push(Rival::of_key(&column.path));
-        }
-        if !is_harmless && !roles.has(Role::Time) && could_reorder(table, calls, at) {
-            rivals.extend(Rival::of_time(&column.path));
-        }
-        roles.give(at, Role::Ignore);
+        rivals.extend(Reading::offer(&column.path, readings));
     }
-    Ok(rivals)
+    Ok((rivals, left.into_iter().map(|(at, _)| at).collect()))
+}
+
+/// Shows the records of all calls to the rule for unused fields, in the order of the file.
+fn watch(data: &Data, calls: &Calls, clock: &Clock, left: &[(Col, &Column)]) -> Unused {
+    let (table, roles) = (data.table, data.roles);
+    let mut unused = Unused::default();
+    if left.is_empty() {
+        return unused;
+    }
+    let mut numbers = vec![None; table.columns.len()];
+    for (at, column) in left {
+        numbers[*at] = Some(unused.add(&column.path, &column.name));
+    }
+    let records = calls
+        .all
+        .iter()
+        .flat_map(|call| call.rows().map(move |row| (row, call)));
+    let mut records = Vec::from_iter(records);
+    records.sort_unstable_by_key(|(row, _)| *row);
+    for (row, call) in records {
+        let f = &calls.functions.all[call.f as usize].name;
+        let end = match call.outcome {
+            _ if call.answered() != Some(row) => End::NotYet,
+            Meaning::Ok => End::Success {
+                is_stated: roles.type_decides(table, row)
+                    || roles.cell(table, row, Role::Status).is_some(),
+                has_result: data
+                    .result(call, &Value::Nil)
+                    .is_ok_and(|result| !lexicon::is_zero(&result)),
+            },
+            _ => End::NoSuccess,
+        };
+        let begins = call.asked() == Some(row);
+        let argument = roles
+            .cell(table, row, Role::Value)
+            .filter(|_| begins && end == End::NotYet || f == "txn");
+        let mut times = [Role::Time, Role::Start, Role::End].into_iter();
+        let event = Event {
+            client: if calls.lack_clients { row as i64 } else { call.client },
+            f,
+            begins,
+            end,
+            time: times.find_map(|role| clock.exact((table, roles), row, role)),
+            holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
+        };
+        let cells = table.cells(row).filter(|(_, value)| !value.is_nil());
+        let values = cells.filter_map(|(at, value)| Some((numbers[at]?, value)));
+        unused.see(event, &Vec::from_iter(values));
+    }
+    unused
+}
+
+/// Whether `readings` has all that the values of a field could mean. Something that only some calls
+/// have may also be an argument, such as a lifetime, and an answer may be a version.
+fn is_told_by_values(table: &Table, at: Col, is_everywhere: bool, readings: &[Reading]) -> bool {
+    let column = &table.columns[at];
+    let is_plain = |value: &Value| value.as_items().is_none() && !matches!(value, Value::Map(_));
+    let is_answer = table
+        .lineage(at)
+        .any(|at| Role::Result.fits(&table.columns[at].name));
+    let is_word = |value: &Value| lexicon::truth(value).is_some() || unused::is_words(value);
+    let has_readings = !readings.is_empty() && (is_answer || column.all(is_word));
+    let is_plain_everywhere =
+        is_everywhere && column.all(is_plain) && !column.words.iter().any(unused::is_sentence);
+    !may_be_version(column)
+        && (has_readings || is_plain_everywhere || column.all(unused::names_node))
+}
+
+fn may_be_version(column: &Column) -> bool {
+    let name = lexicon::plain(&column.name);
+    ["rev", "revision"].contains(&&*name) || Role::Version.fits(&name)
+}
+
+/// Whether several records have the same number or text in the field.
+fn repeats(table: &Table, at: Col, column: &Column) -> bool {
+    let values = (0..table.len()).filter_map(|row| Some(table.cell(row, at)?.identity()));
+    column.all(|value| value.as_name().is_some() || value.as_int().is_some())
+        && FxHashSet::from_iter(values).len() < column.filled
+}
+
+/// Whether the field has the time that each call took, in some unit.
+fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, at: Col) -> bool {
+    /// From a nanosecond to a second, and the same for times whose own unit is not known.
+    const POWERS: [u32; 7] = [0, 3, 6, 9, 12, 15, 18];
+    let length = |call: &Call| {
+        if roles.are_events {
+            let time = |row| clock.exact((table, roles), row, Role::Time);
+            return Some(time(call.answered()?)? - time(call.asked()?)?);
+        }
+        let span = clock.span((table, roles), call.answered()?).ok()?;
+        Some(span.end? - span.start)
+    };
+    let is_in_unit = |power: &u32| {
+        let unit = 10_i128.pow(*power);
+        let mut has_length = false;
+        let is_said = |call: &Call| {
+            let Some((row, length)) = call.answered().zip(length(call)) else {
+                return true;
+            };
+            let said = table.cell(row, at).and_then(Written::of);
+            let said = said.and_then(|time| time.exact(1).checked_mul(unit));
+            has_length |= length >= unit;
+            // It may have been rounded, or cut off.
+            said.is_some_and(|said| (-unit / 2..unit).contains(&(length - said / PER_NANOSECOND)))
+        };
+        calls.all.iter().all(is_said) && has_length
+    };
+    POWERS.iter().any(is_in_unit)
 }
 
 /// Whether only compare-and-sets have the field, and their value is no pair of old and new.
@@ -107,99 +252,36 @@ fn could_be_amount((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> 
     })
 }
 
-fn could_reorder(table: &Table, calls: &Calls, at: Col) -> bool {
-    let mut events = Vec::new();
-    for call in &calls.all {
-        let event = |row| (row, call.client, call.answered() == Some(row));
-        events.extend(call.rows().map(event));
-    }
-    events.sort_unstable();
-    let mut time = PossibleTime::named(&table.columns[at].name);
-    for (row, client, is_completion) in events {
-        if let Some(value) = table.cell(row, at) {
-            time.see(&Process::Client(client), is_completion, value);
-        }
-    }
-    time.could_reorder()
-}
-
-/// Whether the field is alike in all invocations, and a completion's type leaves its outcome open.
-/// A field with many different numbers is a measurement rather than a code.
-fn could_be_outcome((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool {
-    let column = &table.columns[at];
-    let invocations = calls.all.iter().filter_map(Call::asked);
-    let mut asked = invocations.filter_map(|row| table.cell(row, at));
-    let first = asked.next();
-    let mut completions = calls.all.iter().filter_map(Call::answered);
-    (column.has_few_words() || column.words.iter().any(|word| word.as_name().is_some()))
-        && asked.all(|value| Some(value) == first)
-        && completions.any(|row| !roles.type_decides(table, row))
-}
-
 fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
     let mut spreads = vec![Spread::default(); table.columns.len()];
-    let mut count = |row: Row, is_answer: bool, answers_read: bool, swaps: bool| {
+    let mut count = |row: Row, call: Option<&Call>| {
+        let usage = call.map(|call| calls.functions.all[call.f as usize].usage);
+        let answered = call.filter(|call| call.answered() == Some(row));
+        let is_success = answered.is_some_and(|call| call.outcome == Meaning::Ok);
         for (column, _) in table.cells(row).filter(|(_, value)| !value.is_nil()) {
             let spread = &mut spreads[column];
             spread.first = if spread.rows == 0 { row } else { spread.first };
             spread.rows += 1;
-            spread.answers += usize::from(is_answer);
-            spread.answers_to_reads += usize::from(is_answer && answers_read);
-            spread.of_swaps += usize::from(swaps);
+            spread.requests += usize::from(call.is_some_and(|call| call.asked() == Some(row)));
+            spread.answers += usize::from(answered.is_some());
+            spread.successes += usize::from(is_success);
+            spread.answers_to_reads += usize::from(is_success && usage == Some(Usage::Reads));
+            spread.of_swaps += usize::from(usage == Some(Usage::Swaps));
         }
     };
     for call in &calls.all {
-        let usage = calls.functions.all[call.f as usize].usage;
-        for row in call.rows() {
-            count(
-                row,
-                call.answered() == Some(row),
-                usage == Usage::Reads && call.outcome == Meaning::Ok,
-                usage == Usage::Swaps,
-            );
-        }
+        call.rows().for_each(|row| count(row, Some(call)));
     }
-    calls
-        .strays
-        .iter()
-        .for_each(|row| count(*row, false, false, false));
+    calls.strays.iter().for_each(|row| count(*row, None));
     spreads
 }
 
-/// Whether a field that is usually incidental may name the object, as an array's index does. Its
-/// values must then repeat.
-fn names_places(column: &Column, calls: usize) -> bool {
-    const PLACES: [&str; 6] = ["index", "idx", "i", "addr", "address", "line"];
-    PLACES.contains(&&*lexicon::plain(&column.name)) && (2..calls).contains(&column.words.len())
-}
-
-fn is_scalar(column: &Column) -> bool {
-    column.all(|value| value.as_name().is_some() || value.as_int().is_some())
-}
-
 /// Whether the field's name, or that of an object around it, says that it is no part of the call.
-fn is_incidental(table: &Table, roles: &Roles, at: Col, spread: &Spread) -> bool {
-    let column = &table.columns[at];
-    let is_second = |role: &Role| role.fits(&column.name) && roles.has(*role);
-    let is_time = |role: Role| role.is_time() && role.fits(&column.name) && column.holds_times();
-    let is_unique = || {
-        let ids = (0..table.len())
-            .filter_map(|row| Some(format!("{:?} {}", table.part(row), table.cell(row, at)?)));
-        let ids: rustc_hash::FxHashSet<String> = ids.collect();
-        ids.len() == spread.rows
-    };
-    // Events are in the order of the file, unless a field holds their times.
-    let could_be_time = roles.are_events && !roles.has(Role::Time) && column.holds_times();
-    if could_be_time && lexicon::is_clock(&column.name) {
-        return false;
-    }
-    table
-        .lineage(at)
-        .any(|at| lexicon::is_incidental(&table.columns[at].name))
-        || [Role::Process, Role::Node].iter().any(is_second)
-        || Role::all().any(is_time)
-        || Role::Id.fits(&column.name) && is_unique()
-        || lexicon::is_message(&column.name) && roles.has(Role::Status)
+fn is_incidental(table: &Table, roles: &Roles, at: Col) -> bool {
+    let name = &table.columns[at].name;
+    let mut around = table.lineage(at).map(|at| &table.columns[at].name);
+    around.any(|name| unused::is_incidental(name))
+        || lexicon::is_message(name) && roles.has(Role::Status)
 }
 
 fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusal {
@@ -213,10 +295,7 @@ fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusa
         Role::Result | Role::Error => is_answer,
         Role::Status => is_answer && column.has_few_words(),
         Role::Found | Role::Applied => is_answer && is_flag,
-        Role::Version => {
-            let name = lexicon::plain(&column.name);
-            is_answer && (["rev", "revision"].contains(&&*name) || role.fits(&name))
-        }
+        Role::Version => is_answer && may_be_version(column),
         Role::Value | Role::Old | Role::New => column.all(|v| !matches!(v, Value::Bool(_))),
         role => *role == Role::Ignore,
     };

@@ -1,21 +1,22 @@
 //! Finds the calls that do not say how they ended, perhaps because their writer leaves out fields
 //! that are false, as Go's `omitempty` does.
 //!
-//! Only a file in which a flag is sometimes true and never false raises that question. The entry
-//! `FUNCTION:=MEANING` of a map answers it for one function.
+//! A file raises that question if a flag is sometimes true and never false, or if a call lacks the
+//! answer that the others have. The entry `FUNCTION:=MEANING` of a map settles it for one function.
 
 use super::calls::{Call, Calls};
-use super::functions::{Function, is_zero};
+use super::functions::Function;
 use super::guesses::Guesses;
 use super::roles::Roles;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
 
 /// The functions that return a value and change the store, so that their failure matters.
-const REMOVALS: [&str; 9] = [
+const REMOVALS: [&str; 10] = [
     "dequeue",
+    "deq",
     "pop",
     "take",
     "poll",
@@ -54,6 +55,8 @@ struct File<'a> {
     roles: &'a Roles,
     calls: &'a Calls,
     said: &'a [Said],
+    /// Whether null may stand for a lost response in some function, and so in reads too.
+    may_lack_answers: bool,
 }
 
 /// Gives each such call its outcome, and adds the other readings to `guesses`.
@@ -67,12 +70,23 @@ pub(super) fn settle(
     for (at, call) in calls.all.iter().enumerate() {
         by_function[call.f as usize].extend(call.answered.map(|_| at));
     }
+    let file = File {
+        table,
+        roles,
+        calls,
+        said,
+        may_lack_answers: false,
+    };
+    let mut functions = calls.functions.all.iter().zip(&by_function);
+    let may_lack_answers =
+        functions.any(|(function, own)| file.without_usual_answer(function, own).is_some());
     for (f, own) in by_function.iter().enumerate() {
         let file = File {
             table,
             roles,
             calls,
             said,
+            may_lack_answers,
         };
         let function = &calls.functions.all[f];
         let asked = table.map.meaning(&function.name, "");
@@ -171,6 +185,7 @@ impl File<'_> {
         self.without_named_flag(function, own)
             .or_else(|| self.without_success(function, own))
             .or_else(|| self.without_answer(function, own))
+            .or_else(|| self.without_usual_answer(function, own))
             .or_else(|| self.without_any(function, own, is_asked))
     }
 
@@ -258,6 +273,82 @@ impl File<'_> {
             this: if asks { Meaning::No } else { Meaning::Ok },
             other: (!asks).then_some(Meaning::No),
             is_likely: true,
+        })
+    }
+
+    /// Whether the field is a part of what the store has answered.
+    fn is_answer(&self, at: Col) -> bool {
+        let (table, roles) = (self.table, self.roles);
+        let is_named = |at: Col| Role::Result.fits(&table.columns[at].name);
+        match table.lineage(at).find_map(|at| roles.of(at)) {
+            Some(Role::Result | Role::Found | Role::Applied) => true,
+            Some(Role::Status) | None => table.lineage(at).any(is_named),
+            Some(_) => false,
+        }
+    }
+
+    /// Some calls have null where the others have an answer that is no stored value: an echo, a
+    /// flag, a status or an object without a result. Such a call may have had no response.
+    fn without_usual_answer(&self, function: &Function, own: &[usize]) -> Option<Silence> {
+        let (table, roles) = (self.table, self.roles);
+        let columns = Vec::from_iter((0..table.columns.len()).map(|at| self.is_answer(at)));
+        let answer = |call: &usize| {
+            let mut cells = table.cells(self.calls.all[*call].answered()?);
+            cells.find(|(at, value)| columns[*at] && !value.is_nil())
+        };
+        let has_status = |call: &usize| {
+            let mut statuses = roles.all(Role::Status).iter();
+            self.type_decides(call) || statuses.any(|at| self.cell(*call, *at).is_some())
+        };
+        let successes = own
+            .iter()
+            .copied()
+            .filter(|call| self.said[*call] == Said::Nothing);
+        let (silent, answered): (Vec<usize>, Vec<usize>) =
+            successes.partition(|call| answer(call).is_none());
+        let silent = Vec::from_iter(silent.into_iter().filter(|call| !has_status(call)));
+        let is_usual = |call: &usize| {
+            let call = &self.calls.all[*call];
+            let argument = call
+                .asked()
+                .and_then(|row| roles.cell(table, row, Role::Value));
+            let result = call
+                .answered()
+                .and_then(|row| roles.cell(table, row, Role::Result));
+            result.is_none_or(|result| {
+                Some(result) == argument
+                    || matches!(result, Value::Bool(_))
+                    || result.as_name().and_then(Meaning::of).is_some()
+            })
+        };
+        let is_open = if function.usage == Usage::Reads {
+            // Only a read that says in another way that it found nothing leaves a use for null.
+            let found_nothing = |call: &usize| {
+                let row = self.calls.all[*call].answered();
+                let lacks = |role| row.and_then(|row| roles.cell(table, row, role)).is_none();
+                lacks(Role::Result) && lacks(Role::Value)
+            };
+            let is_apart = roles.has(Role::Result) && !answered.is_empty();
+            is_apart && (self.may_lack_answers || answered.iter().any(found_nothing))
+        } else {
+            // A total that is left out is zero.
+            !lexicon::may_count(&function.name) && answered.iter().all(is_usual)
+        };
+        // Go leaves out a flag that is false.
+        let is_omitted = |at: &Col| {
+            self.is_never_false(*at) && answered.iter().any(|call| self.cell(*call, *at).is_some())
+        };
+        let mut flags = roles
+            .all(Role::Found)
+            .iter()
+            .chain(roles.all(Role::Applied));
+        let (field, _) = answer(answered.first()?)?;
+        (is_open && !silent.is_empty() && !flags.any(is_omitted)).then_some(Silence {
+            field: Some(field),
+            calls: silent,
+            this: Meaning::Ok,
+            other: Some(Meaning::Info),
+            is_likely: false,
         })
     }
 

@@ -8,14 +8,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::calls::{Call, Calls};
 use super::clock::Clock;
 use super::failures;
-use super::functions::{Function, is_zero};
+use super::functions::Function;
 use super::guesses::Guesses;
 use super::omitted::{self, Said};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::hints::ErrorText;
-use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
@@ -328,9 +328,14 @@ impl Clues<'_> {
             _ if !omitted::changes_store(function) || self.is_said_to_be_known(row) => return,
             _ => [Meaning::Info, Meaning::Fail],
         };
-        let rival = Rival::of_false(&function.name, readings);
-        if !self.guesses.rivals.contains(&rival) {
-            self.guesses.rivals.push(rival);
+        let absent = function
+            .removes()
+            .then_some([Meaning::Info, Meaning::Absent]);
+        for readings in absent.into_iter().chain([readings]) {
+            let rival = Rival::of_false(&function.name, readings);
+            if !self.guesses.rivals.contains(&rival) {
+                self.guesses.rivals.push(rival);
+            }
         }
     }
 

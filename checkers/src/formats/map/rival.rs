@@ -76,24 +76,14 @@ impl Rival {
         }
     }
 
-    /// The reading in which an ignored field holds the times of the events.
-    pub(in crate::formats) fn of_time(field: &str) -> [Rival; 2] {
+    /// The readings in which the numbers of the events give their order.
+    pub(crate) fn of_indices() -> [Rival; 2] {
         let rival = Rival {
-            question: format!("whether `{field}` is the time of each event"),
-            this: Map::of_field(Role::Ignore, field),
-            other: Map::of_field(Role::Time, field),
+            question: "whether `index` is the time of each event".to_owned(),
+            this: Map::of_order(false),
+            other: Map::of_field(Role::Time, "index"),
             is_stricter: false,
         };
         rival.both_ways()
-    }
-
-    /// The reading in which an ignored field is the key.
-    pub(in crate::formats) fn of_key(field: &str) -> Rival {
-        Rival {
-            question: format!("whether `{field}` is the key"),
-            this: Map::of_field(Role::Ignore, field),
-            other: Map::of_field(Role::Key, field),
-            is_stricter: false,
-        }
     }
 }

@@ -8,8 +8,9 @@ use crate::formats::lexicon::{Meaning, Role};
 use crate::formats::times;
 
 /// The entries that are not named after a role.
-const OTHERS: [&str; 10] = [
-    "records", "void", "current", "nil", "finals", "unit", "dates", "order", "ties", "layout",
+const OTHERS: [&str; 11] = [
+    "records", "void", "current", "flag", "nil", "finals", "unit", "dates", "order", "ties",
+    "layout",
 ];
 
 impl Map {
@@ -32,6 +33,7 @@ impl Map {
             ("records", ..) => self.records.push(value.to_owned()),
             ("void", ..) => self.void.push(value.to_lowercase()),
             ("current", ..) => self.current.push(value.to_lowercase()),
+            ("flag", ..) => self.flags.push(value.to_lowercase()),
             ("nil", ..) => self.nil.push(value.to_owned()),
             ("finals", _, "last" | "none") => self.finals = Some(value == "last"),
             ("finals", ..) => return Err(one_of(&["last", "none"])),
@@ -142,6 +144,7 @@ impl fmt::Display for Map {
         }));
         entries.extend(self.void.iter().map(|f| entry("void", f)));
         entries.extend(self.current.iter().map(|f| entry("current", f)));
+        entries.extend(self.flags.iter().map(|f| entry("flag", f)));
         entries.extend(self.nil.iter().map(|word| entry("nil", word)));
         let finals = |are_last| entry("finals", if are_last { "last" } else { "none" });
         entries.extend(self.finals.map(finals));
@@ -163,7 +166,7 @@ mod tests {
     fn a_map_survives_being_printed() {
         let text = "# a comment\nprocess = who, f=In.Op\nErr:a\\, b\\: c\\s=info # why\n\
                     status=Err,void=put,unit=ms,order=time,ties=overlap,records=ops,Err:=ok,\
-                    current=cas,nil=0,finals=last,dates=day-first";
+                    current=cas,flag=del,nil=0,finals=last,dates=day-first";
         let map: Map = text.parse().unwrap();
         assert_eq!(map.meaning("Err", "a, b: c "), Some("info"));
         assert_eq!(map.meaning("Err", ""), Some("ok"));

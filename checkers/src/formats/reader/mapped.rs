@@ -169,6 +169,7 @@ impl OpReader {
                 return self.read_unsorted(op);
             }
         };
+        self.map.read_flag(op);
         self.map.reinterpret(op);
         op.is_final &= self.map.finals != Some(false);
         Ok(is_read)

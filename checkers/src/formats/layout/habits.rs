@@ -1,0 +1,135 @@
+//! Finds out how the calls of each function use the fields of a table.
+
+use std::cell::LazyCell;
+
+use rustc_hash::FxHashSet;
+
+use super::calls::{Call, Calls};
+use super::roles::Roles;
+use super::table::{Col, Table};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
+use crate::formats::map::word_of;
+use crate::history::Value;
+
+/// How the calls of one function use the fields.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Habits {
+    /// Whether any call has a result field, even one that is zero.
+    pub has_result_field: bool,
+    /// Whether any result is neither zero nor an empty string.
+    pub has_results: bool,
+    /// Whether any result is neither zero nor 1.
+    pub has_other_than_counts: bool,
+    /// How many results are a number other than zero, and how many of these equal their amount.
+    numbers: usize,
+    echoes: usize,
+    /// Whether it is a write that answers with values of the store. The registry then finds out
+    /// what they mean.
+    pub answers_values: bool,
+    /// The flags that answer its calls. Other functions may leave the same flags at false.
+    pub flags: Vec<Col>,
+    /// Whether it is a removal that says so if its key is absent. Any other success then found it.
+    pub tells_absence: bool,
+}
+
+/// If at least this many results equal their amounts, and none differs, they may be echoes.
+const ECHOES_MIN: usize = 3;
+
+impl Habits {
+    pub fn may_answer_totals(&self) -> bool {
+        self.numbers > self.echoes || (1..ECHOES_MIN).contains(&self.echoes)
+    }
+}
+
+/// The habits of each function.
+pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
+    let left_out = if table.map.omits_zero(Role::Value) { 0 } else { 1 };
+    let mut all = vec![Habits::default(); calls.functions.all.len()];
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let (Some(row), habits) = (call.answered(), &mut all[call.f as usize]) else {
+            continue;
+        };
+        for result in roles
+            .all(Role::Result)
+            .iter()
+            .filter_map(|at| table.whole(row, *at))
+        {
+            habits.has_result_field = true;
+            habits.has_results |= !is_zero(&result);
+            habits.has_other_than_counts |= !is_zero(&result) && *result != Value::Int(1);
+            if let Some(number) = result.as_int().filter(|number| *number != 0) {
+                let amount = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
+                let amount = amount.and_then(Value::as_int).unwrap_or(left_out);
+                habits.numbers += 1;
+                habits.echoes += usize::from(amount == number);
+            }
+        }
+        for role in [Role::Found, Role::Applied] {
+            for column in roles.all(role) {
+                let truth = table.cell(row, *column).and_then(lexicon::truth);
+                let answers = match (role, calls.functions.all[call.f as usize].usage) {
+                    (Role::Found, Usage::Reads | Usage::Asks) => truth.is_some(),
+                    (Role::Applied, Usage::Swaps | Usage::Tries) => truth.is_some(),
+                    (_, Usage::Reads) | (Role::Found, Usage::Writes | Usage::Swaps) => false,
+                    _ => truth == Some(true),
+                };
+                if answers && !habits.flags.contains(column) {
+                    habits.flags.push(*column);
+                }
+            }
+        }
+    }
+    for call in &calls.all {
+        let removes = calls.functions.all[call.f as usize].removes();
+        all[call.f as usize].tells_absence |= removes && call.outcome == Meaning::Absent;
+    }
+    for (f, habits) in (0..).zip(&mut all) {
+        // No other function has the flag, so it is more than an unused field.
+        let is_own = |column: &Col| {
+            let has_flag = |call: &&Call| {
+                call.answered()
+                    .is_some_and(|row| table.cell(row, *column).is_some())
+            };
+            table.columns[*column].filled > 0
+                && calls.all.iter().filter(has_flag).all(|call| call.f == f)
+        };
+        if habits.flags.is_empty() && calls.functions.all[f as usize].removes() {
+            let flags = roles
+                .all(Role::Found)
+                .iter()
+                .chain(roles.all(Role::Applied));
+            habits.flags.extend(flags.copied().find(is_own));
+        }
+    }
+    for f in answering_values(table, roles, calls) {
+        all[f as usize].answers_values = !roles.has(Role::Version);
+    }
+    all
+}
+
+/// The writing functions that answer with what another call wrote. 0 and 1 may be counts, unless
+/// the function also answers with nothing.
+fn answering_values(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
+    let argument = |call: &Call| roles.cell(table, call.asked()?, Role::Value);
+    let answer = |call: &Call| {
+        let shared = roles.cell(table, call.answered()?, Role::Value);
+        let result = roles.cell(table, call.answered()?, Role::Result);
+        result.or(shared.filter(|_| roles.are_events))
+    };
+    let writes = calls.all.iter().filter(|call| {
+        let function = &calls.functions.all[call.f as usize];
+        let replaces = ["write", "put", "set", "w", "store", "update", "append"];
+        replaces.contains(&&*function.name) && !table.map.is_void(&function.name)
+    });
+    let acknowledged = writes.clone().filter(|call| call.outcome == Meaning::Ok);
+    let blank = acknowledged.clone().filter(|call| answer(call).is_none());
+    let blank: FxHashSet<u32> = blank.map(|call| call.f).collect();
+    let written = LazyCell::new(|| FxHashSet::from_iter(writes.filter_map(argument).map(word_of)));
+    let answering = acknowledged.filter(|call| match answer(call) {
+        None | Some(Value::Bool(_)) => false,
+        Some(Value::Int(0 | 1)) if !blank.contains(&call.f) => false,
+        Some(value) if is_zero(value) || argument(call) == Some(value) => false,
+        Some(value) => written.contains(&word_of(value)),
+    });
+    answering.map(|call| call.f).collect()
+}

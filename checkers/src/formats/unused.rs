@@ -1,0 +1,274 @@
+//! Keeps a verdict from depending on a field that the reading does not use.
+//!
+//! The values of such a field decide what it could be: the [`key`] of a call, the time of an event
+//! ([`clock`]), or a part of the [`answer`]. Each of these is another reading of the file. The
+//! values of request IDs, latencies and names of nodes fit none of them.
+//!
+//! Events are seen one at a time, so a streamed file and a table follow the same rule.
+
+mod answer;
+mod clock;
+mod key;
+
+use std::net::{IpAddr, SocketAddr};
+
+use super::lexicon::{self, Role, Usage};
+use super::map::{Map, Rival};
+use super::times;
+use crate::history::Value;
+use answer::{Answers, Called, Functions};
+pub(super) use answer::{is_sentence, is_words};
+use clock::Clock;
+use key::Requests;
+
+/// The most pairs of fields that are tried as the times of invocations and of completions.
+const PAIRS_MAX: usize = 4;
+
+/// How a record ends its call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum End {
+    /// The record is an invocation.
+    NotYet,
+    NoSuccess,
+    Success {
+        /// Whether a status or one of Jepsen's types says so, and not only the lack of an error.
+        is_stated: bool,
+        /// Whether the result is more than nil, 0 or "".
+        has_result: bool,
+    },
+}
+
+/// What the reading says about a record of a client.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Event<'a> {
+    pub client: i64,
+    pub f: &'a str,
+    /// Whether the record is an invocation or a whole call.
+    pub begins: bool,
+    pub end: End,
+    pub time: Option<i128>,
+    /// Whether its value holds keys, as a transaction or a `[key value]` pair does.
+    pub holds_keys: bool,
+}
+
+#[derive(Debug)]
+struct Field {
+    path: String,
+    /// Whether its name says that it is no part of the call.
+    is_incidental: bool,
+    requests: Requests,
+    answers: Answers,
+    clock: Clock,
+}
+
+/// The unused fields of a file. Each is known by the number that [`Unused::add`] gave it.
+#[derive(Debug, Default)]
+pub(super) struct Unused {
+    fields: Vec<Field>,
+    functions: Functions,
+    calls: usize,
+    first_time: Option<i128>,
+    /// Whether the events have times, and these are not all equal.
+    has_times: bool,
+    has_whole_calls: bool,
+    has_keys_in_values: bool,
+    /// A field of invocations and one of completions, read as one clock.
+    pairs: Vec<([usize; 2], Clock)>,
+}
+
+/// Whether the name of a field says that it describes the circumstances of a call.
+pub(super) fn is_incidental(name: &str) -> bool {
+    let is_known = |role: Role| role.is_time() || matches!(role, Role::Process | Role::Node);
+    // Many words end with the letters of a unit.
+    let words = lexicon::words(name);
+    let has_unit = matches!(words.as_slice(), [_, .., last] if times::named(last).0.is_empty());
+    has_unit
+        || lexicon::is_incidental(name)
+        || Role::all().any(|role| is_known(role) && role.fits(name))
+}
+
+/// Whether a value is like `n1`, `node-2`, `10.0.0.3:2379` or a URL.
+pub(super) fn names_node(value: &Value) -> bool {
+    let Some(text) = value.as_name() else {
+        return false;
+    };
+    let host = text.split([':', '.']).next().unwrap_or(text);
+    let word = host.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-' || c == '_');
+    let is_numbered =
+        word.len() < host.len() && (word == "n" || word.len() > 1 && is_incidental(word));
+    is_numbered
+        || host == "localhost"
+        || text.contains("://")
+        || text.parse::<IpAddr>().is_ok()
+        || text.parse::<SocketAddr>().is_ok()
+}
+
+impl Unused {
+    /// Begins to watch the field at `path`, whose last part is `name`.
+    pub fn add(&mut self, path: &str, name: &str) -> usize {
+        let is_error = path.split('.').any(|part| Role::Error.fits(part));
+        self.fields.push(Field {
+            path: path.to_owned(),
+            is_incidental: is_incidental(name),
+            requests: Requests::named(name),
+            answers: Answers::new(is_error),
+            clock: Clock::named(name),
+        });
+        self.fields.len() - 1
+    }
+
+    /// Notes a success that came before the first field. This is faster than [`Unused::see`].
+    #[inline]
+    pub fn count_success(&mut self, f: &str) {
+        self.calls += 1;
+        self.functions.count_success(f);
+    }
+
+    /// Notes a record, with the value of each field that it has.
+    pub fn see(&mut self, event: Event, values: &[(usize, &Value)]) {
+        self.calls += usize::from(event.begins);
+        self.has_whole_calls |= event.begins && event.end != End::NotYet;
+        self.has_keys_in_values |= event.holds_keys;
+        if let Some(time) = event.time {
+            self.has_times |= *self.first_time.get_or_insert(time) != time;
+        }
+        let function = match event.end {
+            End::Success { .. } => self.functions.count_success(event.f),
+            End::NotYet | End::NoSuccess => Called::default(),
+        };
+        for (number, value) in values.iter().copied() {
+            let field = &mut self.fields[number];
+            let is_echo = field.requests.see(event, value, field.is_incidental);
+            if event.end != End::NotYet && (!is_echo || lexicon::is_no_error(value)) {
+                field.answers.see(event.end, function, value);
+            }
+            if !self.has_times && !self.has_whole_calls {
+                self.see_time(event, number, value);
+            }
+        }
+    }
+
+    fn see_time(&mut self, event: Event, number: usize, value: &Value) {
+        if !event.begins && self.fields[number].clock.is_unseen() {
+            let starts = self.fields.iter().enumerate();
+            let starts = starts.filter(|(_, field)| field.clock.has_only_starts());
+            let pairs = starts.map(|(start, field)| ([start, number], field.clock.clone()));
+            self.pairs.extend(pairs.take(PAIRS_MAX - self.pairs.len()));
+        }
+        self.fields[number].clock.see(event, value);
+        for (pair, clock) in &mut self.pairs {
+            if pair[usize::from(!event.begins)] == number {
+                clock.see(event, value);
+            }
+        }
+    }
+
+    /// The readings that use a field. `keys` are the fields that already make the key.
+    pub fn readings(&self, number: usize, keys: &[&str]) -> Vec<Reading> {
+        let field = &self.fields[number];
+        let path = &*field.path;
+        let mut readings = Vec::new();
+        if !field.is_incidental {
+            readings.extend(field.answers.as_result(path, &self.functions));
+        }
+        readings.extend(
+            field
+                .answers
+                .as_outcome(path, &self.functions, field.is_incidental),
+        );
+        if !self.has_times && !self.has_whole_calls {
+            readings.extend(self.as_time(number));
+        }
+        let mut key = Map::default();
+        for part in keys.iter().chain([&path]) {
+            key.add(&Map::of_field(Role::Key, part));
+        }
+        let directions = field.requests.as_key(self.calls, self.has_keys_in_values);
+        readings.extend(directions.map(|is_stricter| Reading {
+            what: "the key",
+            role: Role::Key,
+            map: key.clone(),
+            is_stricter,
+        }));
+        readings
+    }
+
+    fn as_time(&self, number: usize) -> Vec<Reading> {
+        let entry = |role, number: usize| Map::of_field(role, &self.fields[number].path);
+        if self.fields[number].clock.could_reorder() {
+            let time = entry(Role::Time, number);
+            return Reading::both_ways("the time of each event", Role::Time, time).into();
+        }
+        let pairs = self.pairs.iter().filter(|([start, end], clock)| {
+            *start == number
+                && clock.could_reorder()
+                && self.fields[*start].clock.has_only_starts()
+                && self.fields[*end].clock.has_only_ends()
+        });
+        let as_span = |([start, end], _): &([usize; 2], Clock)| {
+            let mut span = entry(Role::Start, *start);
+            span.add(&entry(Role::End, *end));
+            Reading::both_ways("the time of each invocation", Role::Start, span)
+        };
+        pairs.flat_map(as_span).collect()
+    }
+}
+
+/// One use of a field.
+#[derive(Debug, Clone)]
+pub(super) struct Reading {
+    /// What the field then is, to follow "is".
+    what: &'static str,
+    role: Role,
+    map: Map,
+    is_stricter: bool,
+}
+
+impl Reading {
+    pub fn both_ways(what: &'static str, role: Role, map: Map) -> [Reading; 2] {
+        [false, true].map(|is_stricter| Reading {
+            what,
+            role,
+            map: map.clone(),
+            is_stricter,
+        })
+    }
+
+    /// The user sees only the first reading that changes the verdict, so each names the others.
+    pub fn offer(path: &str, readings: Vec<Reading>) -> Vec<Rival> {
+        let mut options = Vec::new();
+        for Reading { role, map, .. } in &readings {
+            let of_outcome = [Role::Status, Role::Error];
+            let choices = if of_outcome.contains(role) {
+                of_outcome.map(|role| Map::of_field(role, path)).into()
+            } else {
+                vec![map.clone()]
+            };
+            for option in choices {
+                if !options.contains(&option) {
+                    options.push(option);
+                }
+            }
+        }
+        let rival = |reading: Reading| {
+            let others = options.iter().filter(|option| **option != reading.map);
+            let mut others = Vec::from_iter(others.map(Map::option)).join(" or ");
+            if !others.is_empty() {
+                others = format!(" (it could also be {others})");
+            }
+            Rival {
+                question: format!("whether `{path}` is {}{others}", reading.what),
+                this: Map::of_field(Role::Ignore, path),
+                other: reading.map,
+                is_stricter: reading.is_stricter,
+            }
+        };
+        readings.into_iter().map(rival).collect()
+    }
+}
+
+/// Whether the argument of a call shows that the values of the history hold its keys.
+pub(super) fn holds_keys(f: &str, argument: &Value) -> bool {
+    let is_list = matches!(argument, Value::List(_) | Value::Packed(_));
+    is_list && (f == "txn" || Usage::of(f) == Some(Usage::Reads))
+}
