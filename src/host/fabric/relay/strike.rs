@@ -26,7 +26,8 @@ impl Traffic {
         match order.fault {
             RequestFault::Reset | RequestFault::Drop => {
                 if order.fault == RequestFault::Drop {
-                    let _ = order.end.changed().await;
+                    self.stay_silent(&sockets, order.fault, &mut order.end)
+                        .await;
                 }
                 sockets.reset();
                 report(Ok(observed::dropped(side, "the connection", began)));
@@ -57,7 +58,12 @@ impl Traffic {
                     report(in_time(self.deliver(&sockets.back, began)).await);
                     return None;
                 }
-                let _ = order.end.changed().await;
+                if side == Side::After {
+                    self.stay_silent(&sockets, order.fault, &mut order.end)
+                        .await;
+                } else {
+                    let _ = order.end.changed().await;
+                }
                 let state = sockets.front.ready(Interest::READABLE).now_or_never();
                 let is_gone = state.is_some_and(|it| it.is_ok_and(|it| it.is_read_closed()));
                 report(if is_whole && is_gone {
@@ -71,6 +77,32 @@ impl Traffic {
             }
         }
         None
+    }
+
+    /// Waits for the end of the fault. If the caller gives up meanwhile, the callee sees a close.
+    async fn stay_silent(
+        &mut self,
+        sockets: &Sockets,
+        fault: RequestFault,
+        end: &mut watch::Receiver<()>,
+    ) {
+        let (up, is_dropped) = (&mut self.up, fault == RequestFault::Drop);
+        let follow_caller = async {
+            while up.is_open() && up.input.len() < HELD_BYTES_MAX {
+                up.read(&sockets.front).await;
+            }
+            // The later requests of a pipeline must still arrive.
+            let is_drained = up.input.is_empty() && up.held.is_empty() && up.output.is_empty();
+            if !up.is_open() && (is_dropped || is_drained) {
+                close(&sockets.back);
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            _ = end.changed() => {}
+            () = follow_caller => {}
+        }
     }
 
     async fn send(&mut self, front: &TcpStream) -> Result<(), &'static str> {

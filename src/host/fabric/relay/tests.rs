@@ -133,6 +133,33 @@ async fn the_nth_applied_request_loses_its_answer() {
 }
 
 #[tokio::test]
+async fn the_callee_learns_during_a_fault_that_its_caller_has_given_up() {
+    for (fault, event) in [
+        (RequestFault::Drop, "before PUT:*"),
+        (RequestFault::Drop, "after PUT:*"),
+        (RequestFault::Late, "after PUT:*"),
+    ] {
+        for resets in [false, true] {
+            let mut bench = armed(fault, event, 1).await;
+            bench.caller.write_all(PUT.as_bytes()).await.unwrap();
+            if event.starts_with("after") {
+                expect(&mut bench.callee, PUT.as_bytes()).await;
+                bench.callee.write_all(OK.as_bytes()).await.unwrap();
+            }
+            let injected = bench.fault.await.unwrap();
+            if resets {
+                flow::reset(bench.caller)
+            } else {
+                drop(bench.caller)
+            }
+            let closed = timeout(Duration::from_secs(60), rest(&mut bench.callee));
+            assert_eq!(closed.await.unwrap(), "", "{fault} {event}");
+            observed(injected).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_error_before_a_request_follows_the_earlier_answers() {
     let mut it = armed(RequestFault::Error { status: 429 }, "PUT:*", 1).await;
     it.caller
