@@ -237,7 +237,11 @@ impl Lifetimes {
         match self.tolerance.after_faults {
             AfterFaults::OnTime => due.saturating_add(late_ns),
             AfterFaults::Delayed => self.undisturbed_for(late_ns, due),
-            AfterFaults::Renewed => self.undisturbed_for(ttl_ns.saturating_add(late_ns), written),
+            AfterFaults::Renewed => {
+                // The least lifetime outlasts an election timeout, which a new leader adds.
+                let late_ns = late_ns.max(self.raised_ttl_ns);
+                self.undisturbed_for(ttl_ns.saturating_add(late_ns), written)
+            }
         }
     }
 

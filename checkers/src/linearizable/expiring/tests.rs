@@ -120,6 +120,14 @@ fn a_key_may_have_any_lifetime_that_the_store_has_granted() {
 }
 
 #[test]
+fn a_store_that_renews_may_be_late_by_its_least_lifetime() {
+    let mut history = History::expiring("renewed");
+    let (_, completion) = history.0.last_mut().unwrap();
+    *completion = completion.replace("[1 2]", "[1 2 5]");
+    history.may_stay_until(11_000);
+}
+
+#[test]
 fn a_key_expires_within_the_tolerance() {
     let history = History::expiring("on-time");
     history.must_stay_until(2900);
