@@ -9,12 +9,20 @@ const NOT_LOADED: &str = "could not load its tests";
 const NO_TESTS: &str = "found no tests";
 const USAGE: &str = "was called wrongly";
 const INTERNAL: &str = "had an internal error";
+const BROKEN: &str = "has an error in its own code";
+const SKIPPED: &str = "skipped all its tests";
 const UNFINISHED: &str = "did not get through its tests";
 
 /// A wrapper such as `make` adds a line to the last words of a tool.
 const LAST_LINES: usize = 3;
 /// What a tool says in its last lines if it has not got as far as a test.
-const LAST_WORDS: [(&str, &str); 8] = [
+const LAST_WORDS: [(&str, &str); 14] = [
+    (": Syntax error: ", BROKEN),
+    (": syntax error near unexpected token ", BROKEN),
+    (": syntax error: unexpected end of file", BROKEN),
+    (": parameter not set", BROKEN),
+    (": unbound variable", BROKEN),
+    (": .: ", NO_PROGRAM),
     (": No module named ", NOT_LOADED),
     (": can't open file '", NO_PROGRAM),
     ("sh: 0: cannot open ", NO_PROGRAM),
@@ -39,11 +47,40 @@ const PYTEST_WORDS: [(&str, &str); 8] = [
     (" deselected in ", NO_TESTS),
 ];
 
+/// How pytest's summary begins the reason of a failure that no store can cause.
+const OWN_ERRORS: [&str; 6] = [
+    "ModuleNotFoundError",
+    "ImportError",
+    "NameError",
+    "SyntaxError",
+    "Failed: ScopeMismatch",
+    "Failed: async def functions",
+];
+/// pytest cuts a reason off at the end of the line. These are the least characters that tell one.
+const REASON_CHARS_MIN: usize = 10;
+/// A shorter line of its summary has room for a reason. Only a missing fixture then gives none.
+const ROOMY_LINE_CHARS_MAX: usize = 70;
+
+/// Like [`find`], for a command that has exited with 0.
+pub(super) fn find_in_success(output: &str) -> Option<&'static str> {
+    let mut summaries = output.lines().filter(|line| line.contains(" in "));
+    let last = output.lines().rfind(|line| !line.trim().is_empty())?;
+    let has_run = |line: &str| {
+        ["passed", "xfailed", "xpassed"]
+            .iter()
+            .any(|word| counts(line, word))
+    };
+    let is_summary = counts(last, "skipped") && last.contains(" in ");
+    (is_summary && !summaries.any(has_run)).then_some(SKIPPED)
+}
+
 /// Continues a sentence about a command that has exited with an error. `argv` is empty unless the
 /// command is a test program, and `output` is the end of what it has printed.
 pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static str> {
     let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
-    if lines.iter().any(|line| reports_failed_test(line)) {
+    if has_only_own_errors(&lines) {
+        return Some(BROKEN);
+    } else if lines.iter().any(|line| reports_failed_test(line)) {
         return None;
     }
     let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
@@ -84,6 +121,34 @@ fn counts(line: &str, word: &str) -> bool {
             .next();
         count.and_then(|count| count.parse::<u64>().ok()) > Some(0)
     })
+}
+
+/// Whether pytest or unittest lists all its failures, and each lies in the tests themselves.
+fn has_only_own_errors(lines: &[&str]) -> bool {
+    let is_own = |line: &str| match line.split_once(" - ") {
+        _ if line.starts_with("ERROR: ") => line.contains("unittest.loader._FailedTest"),
+        Some((_, reason)) => {
+            let shown = reason.trim_end_matches('.');
+            let begins = |error: &&str| {
+                shown.starts_with(error)
+                    || shown.len() >= REASON_CHARS_MIN && error.starts_with(shown)
+            };
+            OWN_ERRORS.iter().any(begins)
+        }
+        None => line.starts_with("ERROR ") && line.len() <= ROOMY_LINE_CHARS_MAX,
+    };
+    let is_listed = |line: &&str| {
+        line.contains("::") && (line.starts_with("FAILED ") || line.starts_with("ERROR "))
+            || line.starts_with("ERROR: ")
+            || line.starts_with("FAIL: ")
+    };
+    let listed = Vec::from_iter(lines.iter().copied().filter(is_listed));
+    // The start of a long list may have been cut off.
+    let is_whole = lines
+        .iter()
+        .any(|line| line.contains(" short test summary info "))
+        || lines.last() == Some(&&*format!("FAILED (errors={})", listed.len()));
+    is_whole && !listed.is_empty() && listed.into_iter().all(is_own)
 }
 
 /// Such a line outweighs any mistake. A fixture that raises an error may have checked the store.
@@ -130,6 +195,22 @@ mod tests {
         )
     }
 
+    fn summary(lines: &str) -> String {
+        format!("=== short test summary info ===\n{lines}")
+    }
+
+    #[test]
+    fn a_suite_that_has_only_skipped_has_not_passed() {
+        assert_eq!(find_in_success("s\n= 1 skipped in 0.1s =\n"), Some(SKIPPED));
+        for output in [
+            "",
+            "1 passed, 1 skipped in 0.1s",
+            "2 passed in 1s\n1 skipped in 1s",
+        ] {
+            assert_eq!(find_in_success(output), None, "{output}");
+        }
+    }
+
     #[test]
     fn a_command_that_has_not_reached_its_tests_has_a_mistake() {
         let no_fixture = "E   fixture 'db' not found\nERROR a.py::test_a\n1 error in 0.1s";
@@ -163,6 +244,25 @@ mod tests {
                 NOT_LOADED,
             ),
             ("pytest", 1, no_fixture, NOT_LOADED),
+            ("pytest -qq", 1, &summary("ERROR a.py::test_a"), BROKEN),
+            (
+                "pytest",
+                1,
+                &summary("FAILED a.py::test_a - ModuleNotFou..."),
+                BROKEN,
+            ),
+            (
+                "sh",
+                1,
+                "ERROR: a (unittest.loader._FailedTest.a)\nFAILED (errors=1)",
+                BROKEN,
+            ),
+            (
+                "./a.sh",
+                2,
+                "./a.sh: 3: Syntax error: end of file unexpected",
+                BROKEN,
+            ),
             ("sh", 127, "sh: 1: pytset: not found", NO_PROGRAM),
             (
                 "python3 -m pytest",
@@ -193,6 +293,22 @@ mod tests {
             ("sh", 1, ""),
             ("sh", 4, "wrote 7, read 6"),
             ("pytest", 1, ""),
+            (
+                "pytest",
+                1,
+                &summary("ERROR a.py::test_a\nFAILED a.py::test_b - assert 6 == 7"),
+            ),
+            ("pytest", 1, &summary("FAILED a.py::test_a - Failed: ...")),
+            (
+                "pytest",
+                1,
+                &summary(&format!("ERROR a.py::test_{}", "a".repeat(60))),
+            ),
+            (
+                "sh",
+                1,
+                "ERROR: a (unittest.loader._FailedTest.a)\nFAILED (failures=1, errors=1)",
+            ),
             ("sh -c pytest\t-qq;./check", 2, "wrote 7, read 6"),
             ("pytest -x -n 2", 2, "! Interrupted !\n1 failed in 2s"),
             (

@@ -4,6 +4,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use anstream::adapter::strip_str;
 use faultbench_workloads::suite::Suite;
 use faultbench_workloads::{Failure, Outcome};
 use futures_util::future::BoxFuture;
@@ -83,8 +84,14 @@ impl Cluster {
         self.sdk.catch_up();
         let status = ended.as_ref().ok().and_then(|(status, _)| *status);
         let is_hit = is_inside && !has_finished && self.has_ended(node, before, status).await;
+        let ended = ended.map(|(status, output)| (status, strip_str(&output).to_string()));
         Ok(match ended {
-            Ok((Some(status), _)) if status.success() => Outcome::Ok(None),
+            Ok((Some(status), output)) if status.success() => {
+                if let Some(mistake) = mistakes::find_in_success(&output) {
+                    return Err(Mistake(mistake.to_owned()));
+                }
+                Outcome::Ok(None)
+            }
             Ok((Some(status), output)) if !is_hit => {
                 let argv = self
                     .target
