@@ -9,7 +9,11 @@ use serde_json::Value as Json;
 
 use crate::targets::json_calls::{plain, whole};
 use crate::targets::responses::bytes_of;
+use crate::text::clip::clipped;
 use crate::text::names;
+
+/// An error quotes this much of a request.
+const REQUEST_CHARS_MAX: usize = 200;
 
 /// The field in which an `Any` has the URL of its type.
 pub(crate) const ANY_TYPE: &str = "@type";
@@ -238,8 +242,11 @@ pub fn encode(
     };
     let encoded = |mut json: Json| {
         Type::of(Kind::Message(method.input())).each_scalar(&mut json, &convert)?;
-        let message = DynamicMessage::deserialize(method.input(), json);
-        let message = message.map_err(|it| format!("in {}: {it}", method.input().name()))?;
+        let message = DynamicMessage::deserialize(method.input(), &json);
+        let message = message.map_err(|error| {
+            let request = clipped(&json.to_string(), REQUEST_CHARS_MAX).to_string();
+            format!("in {}: {error}, for {request}", method.input().name())
+        })?;
         Ok(message.encode_to_vec())
     };
     all.into_iter().map(encoded).collect()
