@@ -278,12 +278,14 @@ impl Check {
 
     #[inline(always)]
     fn judge(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        self.checker.take(call, op)?;
+        if let Err(error) = self.checker.take(call, op) {
+            return self.judge_rejected(call, op, error);
+        }
         if let Some(foresight) = &mut self.foresight {
             foresight.take(call, op);
         }
         if op.error.is_some() && self.contradiction.is_none() {
-            self.contradiction = contradictions::finding(op);
+            self.contradiction = contradictions::of_marked(op);
         }
         self.succeeded += u64::from(op.kind == OpType::Ok);
         if let Some(durability) = &mut self.durability {
@@ -295,6 +297,22 @@ impl Check {
         self.is_asked = self.is_asked || self.observer.asks(op);
         self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;
         Ok(())
+    }
+
+    /// Once the model has understood a result, an impossible one is the store's fault.
+    #[cold]
+    #[inline(never)]
+    fn judge_rejected(&mut self, call: CallId, op: &Op, error: OpError) -> Result<(), OpError> {
+        let Some(finding) = contradictions::of_rejected(op).filter(|_| self.has_observation) else {
+            return Err(error);
+        };
+        self.contradiction.get_or_insert(finding);
+        let unknown = Op {
+            kind: OpType::Info,
+            value: Value::Nil,
+            ..op.clone()
+        };
+        self.judge(call, &unknown).map_err(|_| error)
     }
 
     /// Checks that this completion is allowed to appear without an invocation.

@@ -86,9 +86,12 @@ fn advised(refusal: &str, truth: &[String], taken: &[String]) -> Vec<String> {
         .split("--map '")
         .skip(1)
         .filter_map(|rest| rest.split('\'').next());
-    let mut offered = offered.map(str::to_owned);
-    let right = offered.find(|entry| truth.contains(entry) && is_new(&entry));
-    right.into_iter().collect()
+    let mut offered = offered.map(|map| Vec::from_iter(map.split(',').map(str::to_owned)));
+    let is_right = |entries: &Vec<String>| {
+        entries.iter().all(|entry| truth.contains(entry))
+            && entries.iter().any(|entry| is_new(&entry))
+    };
+    offered.find(is_right).unwrap_or_default()
 }
 
 /// Returns the right verdict, and whether the file was refused at first.
@@ -249,7 +252,7 @@ fn an_extra_field_that_could_be_the_time_decides_no_verdict() {
         ]);
         for streamed_or_whole in ["", "layout=whole"] {
             let doubt = analysed(&text, None, streamed_or_whole).err().unwrap();
-            assert!(doubt.contains("--map 'time=when'"), "{doubt}");
+            assert!(doubt.contains("--map 'time=when,order=time'"), "{doubt}");
         }
         let verdict = |text: &str, map| analysed(text, None, map).unwrap().report.validity;
         assert_eq!(verdict(&text, "ignore=when"), by_file);
@@ -265,7 +268,10 @@ fn an_extra_field_that_could_be_the_time_decides_no_verdict() {
             apart = apart.replace(&when, &format!(r#""{name}":{time}"#));
         }
         let doubt = analysed(&nested, None, "").err().unwrap();
-        assert!(doubt.contains("--map 'time=meta.wall'"), "{doubt}");
+        assert!(
+            doubt.contains("--map 'time=meta.wall,order=time'"),
+            "{doubt}"
+        );
         assert_eq!(verdict(&nested, "time=meta.wall"), by_time);
         assert_eq!(verdict(&apart, "start=sent,end=got"), by_time);
     }

@@ -10,6 +10,7 @@ mod outcomes;
 mod own_runs;
 mod readings;
 mod unused;
+mod wrapped;
 
 use std::io::Write;
 use std::process::{Command, Stdio};

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::layouts::history::{self, Call, History, Outcome, Random};
 use super::layouts::{analysed, seeds};
-use super::{calls, events, expect};
+use super::{events, expect};
 
 /// Names that say nothing about a field, and some that mislead.
 const NAMES: [&str; 6] = ["zq", "tag2", "meta.zq", "debug.tag2", "extra.a.b", "Xyz"];
@@ -334,164 +334,30 @@ fn an_error_beside_the_type_ok_decides_no_verdict() {
     expect(&["--map", "error:no quorum=ok"], &history("4"), 0, "valid");
 }
 
-/// A put, and then two deletes with these answers.
-fn deleted(answers: [&str; 2]) -> String {
-    let [first, second] = answers.map(|answer| format!(r#""op":"del","key":"k",{answer}"#));
-    let put = r#""op":"put","key":"k","value":"v","out":{"success":true}"#;
-    calls(&[
-        put,
-        r#""op":"get","key":"k","out":{"value":"v"}"#,
-        &first,
-        &second,
-    ])
+/// Three clients take turns to write and to read one key. `value` gives each call its field `zq`.
+fn with_field(value: impl Fn(usize, &str) -> Value) -> String {
+    let call = |number: usize| {
+        let (f, field) = [("put", "value"), ("get", "result")][number % 2];
+        let call = json!({
+            "client": number % 3, "op": f, "key": "k", field: number / 2 + 1,
+            "start": 10 * number, "end": 10 * number + 5, "zq": value(number, f),
+        });
+        format!("{call}\n")
+    };
+    (0..24).map(call).collect()
 }
 
 #[test]
-fn the_answer_of_a_delete_is_judged_in_any_form() {
-    for (yes, no, option) in [
-        (
-            r#""out":{"success":true}"#,
-            r#""out":{"success":false}"#,
-            "del:false=absent",
-        ),
-        (
-            r#""out":{"was_there":true}"#,
-            r#""out":{"was_there":false}"#,
-            "applied=out.was_there",
-        ),
-        (
-            r#""out":{"rows":1}"#,
-            r#""out":{"rows":0}"#,
-            "applied=out.rows",
-        ),
-        (r#""result":1"#, r#""result":0"#, "flag=del"),
-    ] {
-        expect(&[], &deleted([yes, no]), 0, "valid");
-        let wrong = deleted([no, yes]);
-        expect(&[], &wrong, 2, &format!("violation with --map '{option}'"));
-        expect(&["--map", option], &wrong, 1, "VIOLATION");
-    }
-    let never = r#""out":{"deleted":false}"#;
-    expect(&[], &deleted([never, never]), 1, "VIOLATION");
-    let twice = [
-        (0, "put", "5", "5"),
-        (0, "delete", "null", "1"),
-        (1, "delete", "null", "1"),
-        (0, "get", "null", "null"),
+fn only_words_beside_a_key_may_be_a_part_of_it() {
+    let harmless: [fn(usize, &str) -> Value; 4] = [
+        |number, _| json!(format!("db-{}", number % 5)),
+        |number, _| json!(number % 5),
+        |_, f| json!(f.to_uppercase()),
+        |_, f| json!(format!("{f} done")),
     ];
-    expect(
-        &[],
-        &events(&twice),
-        2,
-        "violation with --map 'flag=delete'",
-    );
-    expect(&["--map", "void=delete"], &events(&twice), 0, "valid");
-}
-
-#[test]
-fn a_delete_that_can_say_not_found_has_found_its_key() {
-    let history = |second: &str| {
-        let statuses = ["ok", second, "not_found"]
-            .map(|status| format!(r#""op":"delete","status":"{status}""#));
-        let put = r#""op":"put","value":2,"status":"ok""#;
-        calls(&[
-            put,
-            &statuses[0],
-            &statuses[1],
-            &statuses[2],
-            r#""op":"get","status":"not_found""#,
-        ])
-    };
-    expect(&[], &history("not_found"), 0, "valid");
-    expect(&[], &history("ok"), 1, "VIOLATION");
-}
-
-#[test]
-fn a_swap_that_found_another_value_is_a_violation() {
-    let history = |previous: i64| {
-        let swap =
-            format!(r#""op":"cas","old":4,"new":5,"out":{{"swapped":true,"before":{previous}}}"#);
-        calls(&[
-            r#""op":"write","value":4"#,
-            &swap,
-            r#""op":"read","out":{"value":5}"#,
-        ])
-    };
-    let known = ["--map", "result=out.before,current=cas"];
-    expect(&[], &history(4), 0, "valid");
-    expect(&known, &history(4), 0, "valid");
-    expect(
-        &[],
-        &history(9),
-        2,
-        "--map 'result=out.before' --map 'current=cas'",
-    );
-    expect(&known, &history(9), 1, "although it found 9");
-}
-
-#[test]
-fn an_object_around_a_result_accuses_no_store() {
-    let history = |found: &str| {
-        events(&[
-            (0, "enq", "4", "4"),
-            (0, "enq", "5", "5"),
-            (1, "deq", "null", found),
-        ])
-    };
-    expect(
-        &[],
-        &history(r#"{"head":4}"#),
-        2,
-        "valid with --map 'value=value.head'",
-    );
-    expect(
-        &["--map", "value=value.head"],
-        &history(r#"{"head":4}"#),
-        0,
-        "valid",
-    );
-    expect(&[], &history(r#"{"head":5}"#), 1, "VIOLATION");
-}
-
-#[test]
-fn null_in_place_of_the_usual_answer_accuses_no_store() {
-    let history = |[usual, last]: [&str; 2]| {
-        let write = |value, answer| format!(r#""op":"write","value":{value},"result":{answer}"#);
-        calls(&[
-            &write(4, usual),
-            &write(6, last),
-            r#""op":"read","result":4"#,
-        ])
-    };
-    for usual in ["4", r#""OK""#, "{}"] {
-        expect(
-            &[],
-            &history([usual, "null"]),
-            2,
-            "valid with --map 'write:=info'",
-        );
-        expect(
-            &["--map", "write:=ok"],
-            &history([usual, "null"]),
-            1,
-            "Stale read",
-        );
+    for value in harmless {
+        expect(&[], &with_field(value), 0, "valid");
     }
-    expect(&[], &history(["null", "null"]), 1, "Stale read");
-    let read = |answers: [&str; 2]| {
-        let [first, last] = answers.map(|answer| format!(r#""op":"read","out":{answer}"#));
-        calls(&[
-            &first,
-            r#""op":"write","value":4"#,
-            r#""op":"read","out":{"value":4}"#,
-            &last,
-        ])
-    };
-    expect(
-        &[],
-        &read([r#"{"found":false}"#, "null"]),
-        2,
-        "valid with --map 'read:=info'",
-    );
-    expect(&[], &read(["null", "null"]), 1, "VIOLATION");
+    let tenants = with_field(|number, _| json!(["acme", "acme", "globex"][number % 3]));
+    expect(&[], &tenants, 2, "violation with --map 'key=key,key=zq'");
 }

@@ -1,21 +1,63 @@
-//! Reports a compare-and-set that says that it swapped, and that it found another value than it
-//! expected. No state of the store explains that response, so it breaks every model.
+//! Reports a response that no state of the store explains, so that it breaks every model.
 
 use serde_json::json;
 
 use super::report::Finding;
 use super::words::Moment;
-use crate::Op;
+use crate::formats::hints::ErrorText;
+use crate::formats::lexicon::{self, Meaning, Usage};
+use crate::{Op, OpType, Value};
 
-/// The finding for a completion that is marked.
+fn finding(op: &Op, what: &str) -> Finding {
+    let at = Moment::of(op);
+    let summary = format!(
+        "the `{}` of process {} succeeded {at}, {what}",
+        op.f, op.process
+    );
+    Finding::new("nonlinearizable", summary, &[at], json!({})).with_title("Impossible result")
+}
+
+fn impossible(op: &Op, result: &Value) -> Finding {
+    finding(op, &format!("but can never return {result}"))
+}
+
+/// The finding for a completion that a reader has marked.
 #[cold]
-pub(super) fn finding(op: &Op) -> Option<Finding> {
-    op.contradiction().map(|found| {
-        let at = Moment::of(op);
-        let summary = format!(
-            "the `{}` of process {} succeeded {at}, although it found {found}, which it did not expect",
-            op.f, op.process
-        );
-        Finding::new("nonlinearizable", summary, &[at], json!({})).with_title("Impossible result")
+pub(super) fn of_marked(op: &Op) -> Option<Finding> {
+    let found = op.contradiction()?;
+    Some(if matches!(op.value, Value::Map(_)) {
+        finding(
+            op,
+            &format!("although it found {found}, which it did not expect"),
+        )
+    } else {
+        impossible(op, found)
     })
+}
+
+fn may_be_error(text: &Value, word: &str) -> bool {
+    let error = ErrorText::of(text);
+    lexicon::is_no_error(text)
+        || lexicon::is_trouble(word)
+        || Meaning::of(word).is_some()
+        || error.lost_answer().or_else(|| error.refusal()).is_some()
+}
+
+/// The finding for a result that a checker has rejected. False and some texts may be errors, and
+/// an object or a list may be a wrapper, so these do not count.
+#[cold]
+pub(super) fn of_rejected(op: &Op) -> Option<Finding> {
+    let is_data = match &op.value {
+        Value::Float(number) => number.fract() != 0.0,
+        text @ Value::Str(word) => {
+            word.chars().all(char::is_alphabetic) && !may_be_error(text, word)
+        }
+        value => matches!(
+            value,
+            Value::Int(_) | Value::BigNumber(_) | Value::Bool(true)
+        ),
+    };
+    let returns =
+        matches!(Usage::of(&op.f), Some(Usage::Reads | Usage::Asks)) || op.f.ends_with("-and-get");
+    (op.kind == OpType::Ok && returns && is_data).then(|| impossible(op, &op.value))
 }

@@ -251,7 +251,7 @@ fn is_spelled(number: &Value, text: &str) -> bool {
     }
 }
 
-fn nested(cell: &str, scratch: &mut Scratch) -> Option<Value> {
+pub(super) fn nested(cell: &str, scratch: &mut Scratch) -> Option<Value> {
     let mut json = Json::new(cell, scratch);
     if let Some(value) = json.value().ok().filter(|_| json.cursor.at == cell.len()) {
         return Some(value);

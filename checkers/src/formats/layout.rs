@@ -17,6 +17,7 @@ mod habits;
 mod leftovers;
 mod omitted;
 mod outcomes;
+mod parts;
 mod refusal;
 mod roles;
 mod sequence;

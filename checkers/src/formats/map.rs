@@ -365,7 +365,8 @@ impl Map {
         })
     }
 
-    /// Turns the results 1 and 0 into true and false, as the `flag=` entries say.
+    /// Turns the results 1 and 0 into true and false, as the `flag=` entries say. No other count is
+    /// possible.
     pub(super) fn read_flag(&self, op: &mut Op) {
         if op.kind != OpType::Ok || !self.answers_flag(&op.f) {
             return;
@@ -374,8 +375,13 @@ impl Map {
             Value::List(pair) if pair.len() == 2 && op.key.is_none() => &mut pair[1],
             result => result,
         };
-        if let Value::Int(count @ 0..=1) = result {
-            *result = Value::Bool(*count == 1);
+        match result {
+            Value::Int(count @ 0..=1) => *result = Value::Bool(*count == 1),
+            Value::Int(_) | Value::Float(_) | Value::BigNumber(_) => {
+                let count = std::mem::replace(result, Value::Bool(true));
+                op.mark_contradiction(count);
+            }
+            _ => {}
         }
     }
 

@@ -137,6 +137,13 @@ impl Unused {
             End::NotYet | End::NoSuccess => Called::default(),
         };
         for (number, value) in values.iter().copied() {
+            // It only repeats the function.
+            if value
+                .as_name()
+                .is_some_and(|word| word.eq_ignore_ascii_case(event.f))
+            {
+                continue;
+            }
             let field = &mut self.fields[number];
             let is_echo = field.requests.see(event, value, field.is_incidental);
             if event.end != End::NotYet && (!is_echo || lexicon::is_no_error(value)) {
@@ -183,7 +190,10 @@ impl Unused {
         for part in keys.iter().chain([&path]) {
             key.add(&Map::of_field(Role::Key, part));
         }
-        let directions = field.requests.as_key(self.calls, self.has_keys_in_values);
+        let directions =
+            field
+                .requests
+                .as_key(self.calls, self.has_keys_in_values, !keys.is_empty());
         readings.extend(directions.map(|is_stricter| Reading {
             what: "the key",
             role: Role::Key,
@@ -196,7 +206,8 @@ impl Unused {
     fn as_time(&self, number: usize) -> Vec<Reading> {
         let entry = |role, number: usize| Map::of_field(role, &self.fields[number].path);
         if self.fields[number].clock.could_reorder() {
-            let time = entry(Role::Time, number);
+            let mut time = entry(Role::Time, number);
+            time.add(&Map::of_order(true));
             return Reading::both_ways("the time of each event", Role::Time, time).into();
         }
         let pairs = self.pairs.iter().filter(|([start, end], clock)| {

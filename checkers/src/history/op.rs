@@ -161,7 +161,7 @@ impl OpError {
 const FOUND: &str = "faultbench/found";
 
 impl Op {
-    /// Says that this compare-and-set has swapped, although it found an unexpected value.
+    /// Says that this success has an impossible count, or has swapped although it found `found`.
     pub(crate) fn mark_contradiction(&mut self, found: Value) {
         self.error = Some(Value::Tagged(FOUND.into(), Box::new(found)));
     }

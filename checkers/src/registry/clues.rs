@@ -211,7 +211,8 @@ impl Clues {
             if !is_asked && !self.has_written_words && Usage::of(&op.f) == Some(Usage::Reads) {
                 self.word_read.get_or_insert_with(|| value.clone());
             }
-            if !is_placeholder(word) && Meaning::of(word).is_none() {
+            let is_error = !self.has_written_words && ErrorText::of(value).lost_answer().is_some();
+            if !is_placeholder(word) && Meaning::of(word).is_none() && !is_error {
                 return;
             }
         }

@@ -74,9 +74,10 @@ struct Habit {
     first: Option<Op>,
     /// Whether it is a compare-and-set that may answer the value that it found.
     may_show_value: bool,
-    /// Whether such a success answers 1, and whether one answers neither 1 nor 0.
+    /// Whether such a success answers 1. How many answer 1 or 0, and how many anything else.
     has_one: bool,
-    has_other: bool,
+    counts: usize,
+    others: usize,
 }
 
 #[derive(Debug, Default)]
@@ -159,7 +160,9 @@ impl Echoes {
         if op.kind == OpType::Ok {
             habit.news += usize::from(is_early);
             habit.has_one |= *answer == Value::Int(1);
-            habit.has_other |= !matches!(answer, Value::Int(0 | 1));
+            let is_count = matches!(answer, Value::Int(0 | 1));
+            habit.counts += usize::from(is_count);
+            habit.others += usize::from(!is_count);
             habit.first.get_or_insert_with(|| op.clone());
         }
     }
@@ -184,7 +187,7 @@ impl Echoes {
             if habit.may_show_value {
                 habit.offer_current(understood);
             }
-            if habit.has_one && !habit.has_other && habit.echoes == 0 {
+            if habit.has_one && 2 * habit.others <= habit.counts && habit.echoes == 0 {
                 let f = &habit.f;
                 let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
                 let [void, flag] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);

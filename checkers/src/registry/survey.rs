@@ -312,16 +312,23 @@ fn may_omit_false(calls: &[&Op]) -> bool {
     })
 }
 
-/// Whether reads return objects, although clients write only numbers and texts.
+/// Whether answers may be wrapped, although clients send only numbers and plain texts.
 fn may_wrap_results(calls: &[&Op]) -> bool {
     let values = |kind, usage| {
         let is_wanted = move |op: &&&Op| op.kind == kind && Usage::of(&op.f) == Some(usage);
         calls.iter().filter(is_wanted).map(|op| &op.value)
     };
-    let mut written = values(OpType::Invoke, Usage::Writes).peekable();
-    written.peek().is_some()
-        && written.all(|value| matches!(value, Value::Int(_) | Value::Str(_)))
-        && values(OpType::Ok, Usage::Reads).any(|value| matches!(value, Value::Map(_)))
+    let is_wrapper = |value: &Value| match value {
+        Value::Str(text) => text.ends_with(['}', ']', ')']),
+        value => matches!(value, Value::Map(_) | Value::List(_)),
+    };
+    let is_object = |value: &Value| matches!(value, Value::Map(_));
+    // In Jepsen's events, a list is a set of rows or what a drain has found.
+    let may_wrap = |value: &Value| is_wrapper(value) && value.as_items().is_none();
+    let are_plain = |usage| !values(OpType::Invoke, usage).any(is_wrapper);
+    let has_writes = values(OpType::Invoke, Usage::Writes).any(|value| !value.is_nil());
+    has_writes && are_plain(Usage::Writes) && values(OpType::Ok, Usage::Reads).any(may_wrap)
+        || are_plain(Usage::Updates) && values(OpType::Ok, Usage::Updates).any(is_object)
 }
 
 #[inline(never)]

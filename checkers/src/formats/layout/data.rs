@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use super::calls::{Call, Calls};
 use super::functions::Function;
 use super::habits::Habits;
+use super::parts::{self, Part};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
@@ -55,7 +56,7 @@ impl Data<'_> {
     fn without_outcome(&self, row: Row, column: Col) -> Option<Cow<'_, Value>> {
         let mut value = self.table.whole(row, column)?;
         if let Cow::Owned(Value::Map(members)) = &mut value {
-            let outcomes = [Role::Status, Role::Error]
+            let outcomes = [Role::Status, Role::Error, Role::Applied]
                 .into_iter()
                 .flat_map(|it| self.roles.all(it));
             for part in outcomes.map(|at| &self.table.columns[*at]) {
@@ -77,7 +78,12 @@ impl Data<'_> {
                 continue;
             };
             // An enum is a word in some records, and holds the value in others.
-            let is_part = |at: &Col| self.table.columns[*at].parent == Some(*column);
+            let is_part = |at: &Col| {
+                self.table
+                    .lineage(*at)
+                    .skip(1)
+                    .any(|above| above == *column)
+            };
             if matches!(value, Cow::Owned(_)) && self.roles.all(role).iter().any(is_part) {
                 continue;
             }
@@ -392,11 +398,25 @@ impl Data<'_> {
             _ if !is_object || swaps::found_in(result).is_some() => vec![Map::of_current(f)],
             _ => self.current_in_part(f, row, column),
         };
-        let words =
-            ["ok", "fail", "info"].map(|meaning| Map::of_word(path, &word_of(result), meaning));
-        let roles = [Role::Status, Role::Applied].map(|role| Map::of_field(role, path));
-        let roles = roles.into_iter().filter(|_| !is_object);
-        let choices = roles.chain(words).chain([void]).chain(previous);
+        let meanings = ["ok", "no", "fail", "info"].into_iter();
+        let meanings = meanings.filter(|word| *word != "no" || function.usage == Usage::Swaps);
+        let words = meanings.map(|meaning| Map::of_word(path, &word_of(result), meaning));
+        let status = (!is_object).then(|| Map::of_field(Role::Status, path));
+        let mut parts = parts::of(self.table, row, column);
+        parts.push(Part {
+            path: path.clone(),
+            value: result.clone(),
+        });
+        let flags = parts
+            .iter()
+            .filter(|part| lexicon::truth(&part.value).is_some());
+        let flags = flags.map(|part| parts::unwrapping(Role::Applied, part, &parts));
+        let choices = status
+            .into_iter()
+            .chain(flags)
+            .chain(words)
+            .chain([void])
+            .chain(previous);
         let expected = "no result, or a status that is known";
         Refusal::of(self.table, row, [&found, expected], choices)
     }

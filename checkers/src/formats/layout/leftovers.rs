@@ -9,7 +9,7 @@ use super::data::Data;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
-use super::zeros;
+use super::{parts, zeros};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::formats::times::{PER_NANOSECOND, Written};
@@ -303,7 +303,15 @@ fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusa
     let choices = roles.map(|role| Map::of_field(role, &column.path));
     let around = column.parent.filter(|_| is_answer);
     let around = around.map(|around| Map::of_field(Role::Result, &table.columns[around].path));
-    let choices = choices.chain(around);
+    let rows = (0..table.len()).filter(|_| is_answer);
+    let parts = rows
+        .map(|row| parts::of(table, row, at))
+        .find(|parts| !parts.is_empty());
+    let parts = parts.into_iter().flatten();
+    let choices = parts
+        .map(|part| Map::of_field(Role::Result, &part.path))
+        .chain(choices)
+        .chain(around);
     let found = format!("the field `{}` could change the verdict", column.path);
     Refusal::of(
         table,

@@ -5,8 +5,10 @@ use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
 
+use crate::formats::csv;
 use crate::formats::lexicon::{Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
+use crate::formats::scratch::Scratch;
 use crate::formats::times::Written;
 use crate::history::Value;
 use crate::history::value::Text;
@@ -42,6 +44,8 @@ pub(super) struct Column {
     is_data: bool,
     /// Whether the map refers to items of this field by their position.
     has_items: bool,
+    /// Whether the map refers to parts of this field, so that a text in it may hold them.
+    is_opened: bool,
 }
 
 impl Column {
@@ -123,6 +127,8 @@ impl Table {
             let Column {
                 is_data, has_items, ..
             } = self.columns[column];
+            let text = value.as_name().filter(|_| self.columns[column].is_opened);
+            let value = text.and_then(opened).unwrap_or(value);
             match value {
                 Value::Map(_) if Written::of(&value).is_some() => self.add_cell(column, value),
                 Value::Map(mut parts) if !is_data && level < LEVELS_MAX && are_fields(&parts) => {
@@ -187,6 +193,12 @@ impl Table {
             let inside =
                 |field: &str| Some(field.strip_prefix(&path)?.strip_prefix('.')?.to_owned());
             let parts: Vec<String> = asked().filter_map(|field| inside(field)).collect();
+            let is_item = |part: &String| {
+                let mut steps = part.split('.');
+                steps
+                    .next()
+                    .is_some_and(|step| step.parse::<usize>().is_ok())
+            };
             let is_data = ["value", "val", "v", "key"].contains(&&*plain(&name))
                 || [Role::Old, Role::New, Role::Error]
                     .iter()
@@ -194,7 +206,8 @@ impl Table {
                 || asked().any(|field| is_same(field, &path));
             self.columns.push(Column {
                 is_data: is_data && parts.is_empty(),
-                has_items: parts.iter().any(|part| part.parse::<usize>().is_ok()),
+                has_items: parts.iter().any(is_item),
+                is_opened: !parts.is_empty(),
                 path,
                 name: name.to_string(),
                 parent,
@@ -344,6 +357,18 @@ impl Table {
     pub(super) fn record(&self, row: Row) -> Value {
         self.object(row, None)
     }
+}
+
+/// The object or list in a text such as a response's body, or Rust's `Some(4)`.
+pub(super) fn opened(text: &str) -> Option<Value> {
+    let parsed = |text| csv::nested(text, &mut Scratch::default());
+    if text.starts_with(['{', '[']) {
+        return parsed(text);
+    }
+    let (name, inner) = text.strip_suffix(')')?.split_once('(')?;
+    let is_variant = name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphabetic);
+    let inner = parsed(inner).unwrap_or_else(|| Value::str(inner));
+    is_variant.then(|| Value::Map(vec![(Value::str(name), inner)]))
 }
 
 /// The integer in a text such as `4.0`.

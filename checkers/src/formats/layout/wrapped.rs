@@ -1,52 +1,124 @@
-//! Notices that reads may return an object around their result.
+//! Notices that an answer may be an object, a list or a text around its result.
 
 use super::calls::{Call, Calls};
 use super::data::Data;
-use crate::formats::lexicon::{Meaning, Role, Usage};
+use super::parts::{self, ITEMS_MAX, Part, unwrapping};
+use super::table::{Col, Row, opened};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
 
-/// The most members of such objects that are tried as the result.
-const MEMBERS_MAX: usize = 8;
+/// The most such readings of a file that are checked.
+const RIVALS_MAX: usize = 32;
 
-/// The readings in which one member is the result, if no client has written an object.
+/// The readings in which one part of an answer is its result.
 pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
-    let writes_object = |call: &Call| {
-        matches!(data.usage(call), Usage::Writes | Usage::Updates)
-            && matches!(data.argument(call), Ok(Value::Map(_)))
+    let is_plain = |value: &Value| match value.as_name() {
+        Some(text) => opened(text).is_none(),
+        None => !matches!(value, Value::Map(_) | Value::List(_)),
     };
-    let is_read = |call: &&Call| data.usage(call) == Usage::Reads && call.outcome == Meaning::Ok;
+    let functions = &calls.functions.all;
+    let stores_plain_values = calls.all.iter().all(|call| {
+        !matches!(data.usage(call), Usage::Writes | Usage::Updates)
+            || data.argument(call).is_ok_and(|value| is_plain(&value))
+    });
+    let mut updates = functions.iter().filter(|f| f.usage == Usage::Updates);
+    let is_long = |value: &Value| {
+        value
+            .as_items()
+            .is_some_and(|items| items.len() > ITEMS_MAX)
+    };
+    let has_long_lists = |at: &Col| data.table.columns[*at].words.iter().any(is_long);
+    let mut answers = [Role::Result, Role::Value]
+        .into_iter()
+        .flat_map(|role| data.roles.all(role));
+    let may_collect = data.roles.are_standard
+        || updates.any(|function| !function.removes())
+        || answers.any(has_long_lists);
     let mut rivals: Vec<Rival> = Vec::new();
-    for row in calls.all.iter().filter(is_read).filter_map(Call::answered) {
-        for role in [Role::Result, Role::Value] {
-            for column in data.roles.all(role) {
-                let whole = data.table.whole(row, *column);
-                let Some(Value::Map(members)) = whole.as_deref() else {
-                    continue;
-                };
-                let path = &data.table.columns[*column].path;
-                let this = Map::of_field(role, path);
-                let names = members.iter().filter_map(|(name, _)| name.as_name());
-                let names = names.filter(|name| name.starts_with(char::is_alphabetic));
-                for name in names.filter(|_| !data.table.map.fields.contains(&this.fields[0])) {
-                    let other = Map::of_field(role, &format!("{path}.{name}"));
-                    if rivals.len() < MEMBERS_MAX && rivals.iter().all(|rival| rival.other != other)
-                    {
-                        rivals.push(Rival {
-                            question: format!(
-                                "whether a read returns all of `{path}`, or only its `{name}`"
-                            ),
-                            this: this.clone(),
-                            other,
-                            is_stricter: false,
-                        });
-                    }
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let Some(row) = call.answered() else {
+            continue;
+        };
+        let is_shared = data.roles.are_events || data.usage(call) == Usage::Reads;
+        let values = data.roles.all(Role::Value).iter().filter(|_| is_shared);
+        for column in data.roles.all(Role::Result).iter().chain(values).copied() {
+            let is_list = matches!(data.table.cell(row, column), Some(Value::List(_)));
+            let is_drain = functions[call.f as usize].name == "drain";
+            let found = match data.usage(call) {
+                Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
+                Usage::Reads if stores_plain_values => of_read(data, row, column),
+                Usage::Updates => of_update(data, call, row, column),
+                _ => Vec::new(),
+            };
+            for rival in found {
+                if rivals.len() < RIVALS_MAX && !rivals.contains(&rival) {
+                    rivals.push(rival);
                 }
             }
         }
     }
-    if !rivals.is_empty() && calls.all.iter().any(writes_object) {
-        rivals.clear();
+    rivals
+}
+
+fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
+    let role = data.roles.of(column).unwrap_or(Role::Result);
+    let path = &data.table.columns[column].path;
+    if data.table.map.fields.contains(&(role, path.clone())) {
+        return Vec::new();
+    }
+    let parts = parts::of(data.table, row, column);
+    let rival = |part: &Part| {
+        let mut other = unwrapping(role, part, &parts);
+        // Go returns a value and whether it was found.
+        if let [
+            first,
+            Part {
+                path,
+                value: Value::Bool(_),
+            },
+        ] = parts.as_slice()
+            && first.path == part.path
+        {
+            other.add(&Map::of_field(Role::Found, path));
+        }
+        Rival {
+            question: format!(
+                "whether a read returns all of `{path}`, or only `{}`",
+                part.path
+            ),
+            this: Map::of_field(role, path),
+            other,
+            is_stricter: false,
+        }
+    };
+    parts.iter().map(rival).collect()
+}
+
+fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
+    let (table, f) = (data.table, &data.functions[call.f as usize].name);
+    let is_echo = data.argument(call).ok().as_ref() == table.whole(row, column).as_deref();
+    if is_echo || table.map.is_void(f) || data.flag(call).is_some() {
+        return Vec::new();
+    }
+    let mut rivals = Vec::new();
+    let parts = parts::of(table, row, column);
+    for part @ Part { path, value } in &parts {
+        if table.find(path).and_then(|at| data.roles.of(at)).is_some() {
+            continue;
+        }
+        let is_total = value.as_int().is_some() && lexicon::may_count(f);
+        let total = is_total.then_some(Role::Result);
+        let flag = lexicon::truth(value).map(|_| Role::Applied);
+        for role in total.into_iter().chain(flag) {
+            let rival = Rival {
+                question: format!("whether `{path}` is the result of `{f}`"),
+                this: Map::of_void(f),
+                other: unwrapping(role, part, &parts),
+                is_stricter: false,
+            };
+            rivals.extend(rival.both_ways());
+        }
     }
     rivals
 }

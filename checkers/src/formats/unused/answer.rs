@@ -202,7 +202,8 @@ impl Answers {
     ) -> Vec<Reading> {
         let is_failure = |word: &&Word| {
             let may_matter = word.count > 0 || !is_incidental && !is_refusal(&word.value);
-            may_matter && self.is_trouble(&word.value)
+            let is_cleared = word.is_beside_data && !self.has_name_of_error;
+            may_matter && !is_cleared && self.is_trouble(&word.value)
         };
         let has_failures = self.words.iter().any(|word| is_failure(&word));
         let is_success = |word: &&Word| {

@@ -2,9 +2,9 @@
 
 use std::hash::BuildHasher;
 
-use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
+use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use super::{Event, names_node};
+use super::{Event, is_sentence, is_words, names_node};
 use crate::formats::lexicon;
 use crate::history::Value;
 
@@ -21,7 +21,8 @@ pub(super) struct Requests {
     /// Whether a name that is usually incidental may name the object, as an array's index does.
     is_place: bool,
     count: usize,
-    values: FxHashSet<u64>,
+    /// Each value, with the first client that had it.
+    values: FxHashMap<u64, i64>,
     repeats: usize,
     /// The value in each client's last request.
     last: FxHashMap<i64, u64>,
@@ -31,12 +32,23 @@ pub(super) struct Requests {
     /// Whether the field has a name, or had a value, that no key has.
     is_ruled_out: bool,
     has_other_than_nodes: bool,
+    has_other_than_words: bool,
+    has_sentences: bool,
+    /// Whether two clients had the same text, which is then no request's ID.
+    has_shared_text: bool,
 }
 
 fn digest(value: &Value) -> Option<u64> {
     let number = || value.as_int().map(i64::cast_unsigned);
     let text = value.as_name().map(|text| FxBuildHasher.hash_one(text));
     text.or_else(number)
+}
+
+/// Whether a value is a text that begins with a letter, unlike a measurement.
+fn is_name(value: &Value) -> bool {
+    value
+        .as_name()
+        .is_some_and(|text| text.starts_with(char::is_alphabetic))
 }
 
 impl Requests {
@@ -62,10 +74,13 @@ impl Requests {
             return asked == Some(&digest);
         }
         self.count += 1;
-        if self.values.contains(&digest) {
+        if let Some(first) = self.values.get(&digest) {
             self.repeats += 1;
+            self.has_shared_text |= *first != event.client && is_name(value);
         } else if self.values.len() < VALUES_MAX {
-            self.values.insert(digest);
+            self.values.insert(digest, event.client);
+            self.has_sentences |= is_sentence(value);
+            self.has_other_than_words |= !is_words(value);
             self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
         }
         if let Some(before) = self.last.insert(event.client, digest) {
@@ -78,13 +93,22 @@ impl Requests {
     /// Whether the reading as a key is worth a check of a violation (false), and of `valid` (true).
     ///
     /// A valid history stays valid under hardly any wrong key, so that check needs more evidence. A
-    /// value that each client keeps is probably its node or its session.
-    pub fn as_key(&self, calls: usize, has_keys_in_values: bool) -> impl Iterator<Item = bool> {
+    /// number or a numbered name is probably a node or a session if each client keeps its own, or
+    /// if the calls have another key.
+    pub fn as_key(
+        &self,
+        calls: usize,
+        has_keys_in_values: bool,
+        has_key: bool,
+    ) -> impl Iterator<Item = bool> {
         let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
         let may_excuse = self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place;
+        let has_shared_words = self.has_shared_text && !self.has_other_than_words;
         let may_accuse = self.count == calls
-            && self.repeats * REPEATS_ONE_IN >= calls
-            && (self.has_changed || self.kept <= CHANCE_MAX)
+            && (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
+            && !(has_key && self.has_other_than_words)
+            && (self.has_changed || self.kept <= CHANCE_MAX || has_shared_words)
+            && !self.has_sentences
             && !self.is_place
             && !has_keys_in_values;
         let directions = [may_excuse.then_some(false), may_accuse.then_some(true)];

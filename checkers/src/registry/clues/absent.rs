@@ -3,6 +3,7 @@
 use super::Clues;
 use crate::Value;
 use crate::formats::Map;
+use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::Meaning;
 use crate::formats::map::word_of;
 use crate::registry::alternative::{Alternative, Choice};
@@ -105,6 +106,13 @@ impl Clues {
             _ if word.is_empty() => Meaning::Absent,
             Some(Meaning::Ok | Meaning::Invoke) => return,
             Some(meaning) => meaning,
+            None if ErrorText::of(value).lost_answer().is_some() => {
+                let question = format!("whether {value}, which no client wrote, is an error");
+                let [this, other] = ["value", "info"].map(|meaning| Choice::Map(entry(meaning)));
+                return understood
+                    .alternatives
+                    .push(Alternative::milder(question, this, other));
+            }
             None => {
                 return understood.alternatives.push(Alternative {
                     question: format!("whether {value}, which no client wrote, means \"nothing\""),
