@@ -244,25 +244,6 @@ mod tests {
                 NOT_LOADED,
             ),
             ("pytest", 1, no_fixture, NOT_LOADED),
-            ("pytest -qq", 1, &summary("ERROR a.py::test_a"), BROKEN),
-            (
-                "pytest",
-                1,
-                &summary("FAILED a.py::test_a - ModuleNotFou..."),
-                BROKEN,
-            ),
-            (
-                "sh",
-                1,
-                "ERROR: a (unittest.loader._FailedTest.a)\nFAILED (errors=1)",
-                BROKEN,
-            ),
-            (
-                "./a.sh",
-                2,
-                "./a.sh: 3: Syntax error: end of file unexpected",
-                BROKEN,
-            ),
             ("sh", 127, "sh: 1: pytset: not found", NO_PROGRAM),
             (
                 "python3 -m pytest",
@@ -284,6 +265,18 @@ mod tests {
             ),
         ] {
             assert_eq!(found(argv, code, output), Some(expected), "{output}");
+        }
+    }
+
+    #[test]
+    fn an_error_in_the_code_of_a_test_is_a_mistake() {
+        for output in [
+            &summary("ERROR a.py::test_a"),
+            &summary("FAILED a.py::test_a - ModuleNotFou..."),
+            "ERROR: a (unittest.loader._FailedTest.a)\nFAILED (errors=1)",
+            "./a.sh: 3: Syntax error: end of file unexpected",
+        ] {
+            assert_eq!(found("sh", 1, output), Some(BROKEN), "{output}");
         }
     }
 
