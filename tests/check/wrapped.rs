@@ -33,6 +33,12 @@ fn the_answer_of_a_delete_is_judged_in_any_form() {
             "applied=out.rows",
         ),
         (r#""result":1"#, r#""result":0"#, "flag=del"),
+        (r#""result":"1""#, r#""result":"0""#, "flag=del"),
+        (
+            r#""out":{"rows":"1"}"#,
+            r#""out":{"rows":"0"}"#,
+            "applied=out.rows",
+        ),
     ] {
         expect(&[], &deleted([yes, no]), 0, "valid");
         let wrong = deleted([no, yes]);

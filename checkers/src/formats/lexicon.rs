@@ -352,13 +352,18 @@ pub(super) fn flag(name: &str) -> Option<[Meaning; 2]> {
 pub(super) fn truth(value: &Value) -> Option<bool> {
     match value {
         Value::Bool(is_so) => Some(*is_so),
-        Value::Int(number @ 0..=1) => Some(*number == 1),
+        value if matches!(whole_number(value), Some(0 | 1)) => Some(whole_number(value) == Some(1)),
         value => match &*plain(value.as_name()?) {
             "true" | "yes" | "t" | "y" => Some(true),
             "false" | "no" | "f" | "n" => Some(false),
             _ => None,
         },
     }
+}
+
+/// An integer, also if it is written as text, as Protobuf's JSON does.
+pub(crate) fn whole_number(value: &Value) -> Option<i64> {
+    value.as_int().or_else(|| value.as_name()?.parse().ok())
 }
 
 /// Whether the value is one that Go and C write for a field that is not in use.

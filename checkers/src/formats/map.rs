@@ -9,7 +9,7 @@ mod text;
 use std::borrow::Cow;
 
 use super::hints::ErrorText;
-use super::lexicon::{Meaning, Role, Usage};
+use super::lexicon::{Meaning, Role, Usage, whole_number};
 use super::names::may_be_client;
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
@@ -375,9 +375,9 @@ impl Map {
             Value::List(pair) if pair.len() == 2 && op.key.is_none() => &mut pair[1],
             result => result,
         };
-        match result {
-            Value::Int(count @ 0..=1) => *result = Value::Bool(*count == 1),
-            Value::Int(_) | Value::Float(_) | Value::BigNumber(_) => {
+        match (whole_number(result), &result) {
+            (Some(count @ 0..=1), _) => *result = Value::Bool(count == 1),
+            (Some(_), _) | (_, Value::Float(_) | Value::BigNumber(_)) => {
                 let count = std::mem::replace(result, Value::Bool(true));
                 op.mark_contradiction(count);
             }

@@ -15,7 +15,7 @@ use super::clues::payload;
 use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
-use crate::formats::lexicon::{Meaning, Usage};
+use crate::formats::lexicon::{Meaning, Usage, whole_number};
 use crate::formats::map::result_of;
 use crate::formats::swaps;
 use crate::history::by_int::ByInt;
@@ -159,8 +159,8 @@ impl Echoes {
         habit.may_show_value |= is_value && Usage::of(&op.f) == Some(Usage::Swaps);
         if op.kind == OpType::Ok {
             habit.news += usize::from(is_early);
-            habit.has_one |= *answer == Value::Int(1);
-            let is_count = matches!(answer, Value::Int(0 | 1));
+            habit.has_one |= whole_number(answer) == Some(1);
+            let is_count = matches!(whole_number(answer), Some(0 | 1));
             habit.counts += usize::from(is_count);
             habit.others += usize::from(!is_count);
             habit.first.get_or_insert_with(|| op.clone());

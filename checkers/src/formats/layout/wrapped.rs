@@ -107,7 +107,7 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
         if table.find(path).and_then(|at| data.roles.of(at)).is_some() {
             continue;
         }
-        let is_total = value.as_int().is_some() && lexicon::may_count(f);
+        let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
         let total = is_total.then_some(Role::Result);
         let flag = lexicon::truth(value).map(|_| Role::Applied);
         for role in total.into_iter().chain(flag) {

@@ -154,7 +154,7 @@ fn unreadable_operations_are_errors() {
     let unreadable: [(&'static str, Value); 4] = [
         ("transfer", Value::Int(3)),
         ("open", record(&[("accounts", -1), ("balance", 1)])),
-        ("read", Value::Int(3)),
+        ("read", Value::str("no route to host")),
         ("withdraw", Value::Nil),
     ];
     for (f, value) in unreadable {
