@@ -67,7 +67,7 @@ fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
         ("def test_a(): pass", "--no-such-flag", 4, "called wrongly"),
         ("def test_a(): pass", "-k other", 4, "found no tests"),
         ("import no_such_module", "", 4, "could not load"),
-        ("def test_a(typo): pass", "", 4, "could not load"),
+        ("def test_a(typo): pass", "", 4, "in its own code"),
         ("def test_a(): assert 0", "", 1, "failed a test command"),
     ] {
         fs::write(lab.path("test_a.py"), test).unwrap();
