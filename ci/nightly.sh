@@ -50,7 +50,9 @@ check_properties() {
 check_laws() {
     export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-$SRANDOM}
     echo "PROPTEST_RNG_SEED=$PROPTEST_RNG_SEED"
-    FAULTBENCH_MODEL_CASES=5000 cargo test --locked --release --lib keep_the_laws
+    FAULTBENCH_MODEL_CASES=5000 cargo test --locked --release --lib keep_the_laws -- --skip workloads_share
+    # Each of these cases draws a whole campaign's plans from a grammar, which takes seconds.
+    FAULTBENCH_MODEL_CASES=60 cargo test --locked --release --lib workloads_share_the_time
     FAULTBENCH_MODEL_CASES=100 cargo test --locked --release --lib a_rare_bug -- --ignored --nocapture
 }
 
