@@ -50,6 +50,29 @@ pub struct Headroom {
     ticks: Option<(u64, u64)>,
     cpu: Option<Cpu>,
     runs: usize,
+    needs: Needs,
+}
+
+/// What a control group's memory has shown about the runs, in bytes.
+#[derive(Default, Clone, Copy)]
+struct Needs {
+    /// What was used before the first run.
+    base: u64,
+    /// The most that the runs in progress have had on average.
+    each: u64,
+}
+
+impl Needs {
+    /// How many runs fit. Exceeding the limit kills, and a run grows until it is checked, so each
+    /// gets room to double.
+    fn fitting(&mut self, memory: Memory, running: usize) -> usize {
+        let grown = memory.used.saturating_sub(self.base);
+        self.each = self
+            .each
+            .max(grown.checked_div(running as u64).unwrap_or(0));
+        let count = memory.limit.saturating_sub(self.base) / 2 / self.each.max(1);
+        usize::try_from(count).unwrap_or(usize::MAX)
+    }
 }
 
 impl Default for Headroom {
@@ -59,6 +82,10 @@ impl Default for Headroom {
             ticks: ticks(),
             cpu: Cgroups::own().cpu(),
             runs: 0,
+            needs: Needs {
+                base: Cgroups::own().memory().map_or(0, |memory| memory.used),
+                each: 0,
+            },
         }
     }
 }
@@ -70,12 +97,12 @@ impl Headroom {
             let before = std::mem::take(self);
             let idle = self.idle_since(&before);
             let cores = std::thread::available_parallelism().map_or(1, usize::from);
-            // Exceeding a group's limit kills, so leave room for what each run has needed so far.
-            let fits =
-                |it: Memory| it.limit.saturating_sub(it.used) >= it.used / running.max(1) as u64;
-            let has_memory = has_spare_memory() && Cgroups::own().memory().is_none_or(fits);
-            if has_memory && (idle >= IDLE_MIN || running < cores) {
-                self.runs = 1 + (idle * cores as f64 / 2.0).round() as usize;
+            self.needs = before.needs;
+            let memory = Cgroups::own().memory();
+            let fitting = memory.map_or(usize::MAX, |memory| self.needs.fitting(memory, running));
+            if has_spare_memory() && (idle >= IDLE_MIN || running < cores) {
+                let by_cores = 1 + (idle * cores as f64 / 2.0).round() as usize;
+                self.runs = by_cores.min(fitting.saturating_sub(running));
             }
         }
         self.runs > 0 || running == 0
@@ -144,6 +171,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_runs_in_a_group_have_room_to_double() {
+        let mut needs = Needs { base: 40, each: 0 };
+        let mut fitting = |used, running| needs.fitting(Memory { limit: 400, used }, running);
+        assert_eq!(fitting(100, 1), 3);
+        assert_eq!(fitting(220, 2), 2);
+        // Young runs will grow as the earlier ones have.
+        assert_eq!(fitting(60, 2), 2);
+    }
+
+    #[test]
     fn only_usable_cores_within_the_quota_count_as_idle() {
         let stat = "cpu  9 0 0 11 0 0 0 0\ncpu0 9 0 0 1 0 0 0 0\ncpu1 0 0 0 10 0 0 0 0\nintr 5\n";
         assert_eq!(ticks_of(stat, |core| core == 0), Some((1, 10)));
@@ -157,6 +194,7 @@ mod tests {
                 used: Duration::from_secs(seconds),
             }),
             runs: 0,
+            needs: Needs::default(),
         };
         let idle = |limit| after(1, limit).idle_since(&after(0, limit));
         assert_eq!(
