@@ -230,7 +230,7 @@ fn a_result_that_no_state_explains_is_a_violation() {
             &read,
         ])
     };
-    for result in ["1.5", "true", r#""abc""#, "1180591620717411303424"] {
+    for result in ["1.5", "true", "1180591620717411303424"] {
         expect(
             &[],
             &counted(result),
@@ -240,7 +240,7 @@ fn a_result_that_no_state_explains_is_a_violation() {
     }
     expect(
         &[],
-        &counted(r#""not the leader""#),
+        &counted(r#""NOTLEADER""#),
         254,
         "expected a whole number",
     );

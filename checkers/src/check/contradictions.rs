@@ -4,8 +4,7 @@ use serde_json::json;
 
 use super::report::Finding;
 use super::words::Moment;
-use crate::formats::hints::ErrorText;
-use crate::formats::lexicon::{self, Meaning, Usage};
+use crate::formats::lexicon::Usage;
 use crate::{Op, OpType, Value};
 
 fn finding(op: &Op, what: &str) -> Finding {
@@ -35,23 +34,12 @@ pub(super) fn of_marked(op: &Op) -> Option<Finding> {
     })
 }
 
-fn may_be_error(text: &Value, word: &str) -> bool {
-    let error = ErrorText::of(text);
-    lexicon::is_no_error(text)
-        || lexicon::is_trouble(word)
-        || Meaning::of(word).is_some()
-        || error.lost_answer().or_else(|| error.refusal()).is_some()
-}
-
-/// The finding for a result that a checker has rejected. False and some texts may be errors, and
+/// The finding for a result that a checker has rejected. False and a text may be errors, and
 /// an object or a list may be a wrapper, so these do not count.
 #[cold]
 pub(super) fn of_rejected(op: &Op) -> Option<Finding> {
     let is_data = match &op.value {
         Value::Float(number) => number.fract() != 0.0,
-        text @ Value::Str(word) => {
-            word.chars().all(char::is_alphabetic) && !may_be_error(text, word)
-        }
         value => matches!(
             value,
             Value::Int(_) | Value::BigNumber(_) | Value::Bool(true)
