@@ -27,6 +27,7 @@ mod noise;
 mod recorded;
 mod responses;
 mod start;
+mod texts;
 mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,6 +120,10 @@ impl Dumps {
     }
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>) {
+        let sharing = doubts::sharing_freed_ids(&self.0);
+        let shared_read = |mismatch: &Mismatch<'_>| sharing.get(&*mismatch.group.name);
+        let shared = found.iter().find_map(shared_read);
+        found.retain(|mismatch| shared_read(mismatch).is_none());
         let certain = BTreeSet::from_iter(
             found
                 .iter()
@@ -149,7 +154,9 @@ impl Dumps {
                 .take(Report::FINDINGS_MAX)
                 .map(|it| findings::of(it, &self.0)),
         );
-        if let Some(open) = open.first() {
+        if let Some(read) = shared {
+            report.doubt(doubts::about_shared_id(read));
+        } else if let Some(open) = open.first() {
             report.doubt(format!(
                 "`{}` differs in group {}, but too few reference instances have \
                  shown whether it varies by itself",

@@ -9,6 +9,7 @@ use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
 use super::names::{ERROR, GROUP};
 use super::recorded::{Group, Operation};
 use super::responses::{Reads, is_refusal};
+use super::texts;
 use crate::Value;
 use crate::history::json;
 
@@ -72,9 +73,25 @@ impl Difference<'_> {
             Kind::Order => false,
             Kind::Names => is_in_name,
             Kind::Structure | Kind::Value => {
-                is_in_name || sides.any(|side| group.has_word_in(side))
+                is_in_name
+                    || sides.any(|side| group.has_word_in(side))
+                    || self.have_own_words(group).contains(&true)
             }
         }
+    }
+
+    /// For each side, whether its texts contain a written word more often than those of the other.
+    pub fn have_own_words(&self, group: &Group) -> [bool; 2] {
+        let mut balances = FxHashMap::<&str, i64>::default();
+        for (side, sign) in self.sides.into_iter().zip([1, -1]) {
+            for word in side.into_iter().flat_map(|side| group.words_in(side)) {
+                *balances.entry(word).or_default() += sign;
+            }
+        }
+        [1, -1].map(|sign| {
+            let mut words = balances.iter();
+            words.any(|(word, balance)| balance * sign > 0 && group.has_written_word(word))
+        })
     }
 }
 
@@ -208,6 +225,7 @@ impl<'a> Differ<'a> {
                 }
                 Kind::Order
             }
+            (Json::String(a), Json::String(b)) if texts::differ_only_in_order(a, b) => Kind::Order,
             // The reader of a history turns 1.0 into 1.
             (Json::Number(a), Json::Number(b))
                 if a.is_f64() != b.is_f64() && a.as_f64() == b.as_f64() =>
@@ -316,7 +334,14 @@ impl<'a> Differ<'a> {
                 && self.varies(path, Kind::Value)
                 && !self.group.has_word_in(value) =>
             {
-                String::new()
+                let words = self.group.words_in(value).into_iter();
+                let mut words =
+                    Vec::from_iter(words.filter(|word| self.group.has_written_word(word)));
+                words.sort_unstable();
+                words.join(",")
+            }
+            Json::String(text) if sorts_all || self.varies(path, Kind::Order) => {
+                Json::from(texts::sorted_items(text).join(",")).to_string()
             }
             Json::Number(number) => number.to_string().trim_end_matches(".0").to_owned(),
             _ => value.to_string(),

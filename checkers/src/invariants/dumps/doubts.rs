@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value as Json;
+
 use super::findings::excerpt;
 use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
 use super::recorded::{Group, Recorded};
+use super::responses::is_refusal;
 
 /// Why a correct store may differ from itself, so that no difference counts.
 pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Option<String> {
@@ -25,10 +28,68 @@ pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Op
     let read = on_instances
         .next()
         .or_else(|| shared_before_faults(recorded))?;
-    Some(format!(
-        "without any fault, the store gave the id in `{read}` to two groups, which then change each \
-         other's data; list the operations that free an id under `without`"
-    ))
+    Some(format!("without any fault, {}", about_shared_id(read)))
+}
+
+pub(super) fn about_shared_id(read: &str) -> String {
+    format!(
+        "the store gave the id in `{read}` to two groups, which then change each other's data; list \
+         the operations that free an id under `without`"
+    )
+}
+
+/// The groups that share an id which its first owner has freed, each with the read of that id. A
+/// store may give such an id away again, if only after a restart.
+pub(super) fn sharing_freed_ids(recorded: &Recorded) -> BTreeMap<&str, &str> {
+    let mut senders = BTreeMap::<&str, Vec<(u64, &Group, &str)>>::new();
+    for group in recorded.groups.values() {
+        for dump in &group.dumps {
+            for (read, sent) in &dump.sent {
+                senders
+                    .entry(sent)
+                    .or_default()
+                    .push((dump.end.index, group, read));
+            }
+        }
+    }
+    let mut sharing = BTreeMap::new();
+    for (sent, all) in senders {
+        let Some((_, owner, read)) = all.iter().min_by_key(|(index, ..)| *index) else {
+            continue;
+        };
+        let others = all.iter().filter(|(_, group, _)| group.name != owner.name);
+        let reused = others.map(|(index, ..)| *index).min();
+        if reused.is_some_and(|index| has_freed(owner, read, index)) {
+            sharing.extend(all.iter().map(|(_, group, _)| (&*group.name, sent)));
+        }
+    }
+    sharing
+}
+
+/// Whether the read finds nothing on a reference instance, or else in the last dump before `index`.
+fn has_freed(group: &Group, read: &str, index: u64) -> bool {
+    let expected = group
+        .instances
+        .first()
+        .and_then(|instance| instance.dumps.last());
+    let own = group.dumps.iter().rfind(|dump| dump.end.index < index);
+    let last = expected
+        .map(|(_, reads)| reads)
+        .or(own.map(|dump| &dump.reads));
+    let mut reads = last.into_iter().flatten();
+    reads.any(|(name, response)| **name == *read && shows_nothing(response))
+}
+
+fn shows_nothing(response: &Json) -> bool {
+    match response {
+        Json::Array(items) => items.is_empty(),
+        Json::Object(fields) => {
+            is_refusal(response)
+                || fields.get("body").is_some_and(shows_nothing)
+                || fields.is_empty()
+        }
+        scalar => scalar.is_null() || scalar == "",
+    }
 }
 
 fn expires_in_real_time(recorded: &Recorded, ignored: &Ignored<'_>) -> bool {

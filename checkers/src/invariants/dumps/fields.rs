@@ -184,11 +184,7 @@ impl<'a> Fields<'a> {
             Json::Array(items) => {
                 let times =
                     Option::<Vec<_>>::from_iter(items.iter().map(|item| group.written_at(item)));
-                if let Some(times) = times.filter(|times| {
-                    times.len() > 1 && BTreeSet::from_iter(times).len() == times.len()
-                }) {
-                    self.0.entry(path.to_owned()).or_default().lists.push(times);
-                }
+                self.add_list(path, times.unwrap_or_default());
                 for (at, item) in items.iter().enumerate() {
                     // The columns of a row share its path, and one may be a time among counts.
                     let is_column = items.len() > 1 && !item.is_object() && !item.is_array();
@@ -200,8 +196,12 @@ impl<'a> Fields<'a> {
             }
             _ if text_of(own).is_none() && !own.is_boolean() => {}
             _ => {
+                self.add_list(path, group.words_written_at(own));
                 let field = self.0.entry(path.to_owned()).or_default();
-                field.values.push((own, group.has_written(own)));
+                let items = group.has_written_items(own).into_iter();
+                field
+                    .values
+                    .extend(items.map(|is_written| (own, is_written)));
                 let name = path.rsplit('/').next().unwrap_or_default();
                 field.given += usize::from(!name.is_empty() && group.has_given(name, own));
                 // Zero and negative numbers often stand for "none", on which any two stores agree.
@@ -210,6 +210,12 @@ impl<'a> Fields<'a> {
                     field.pairs.extend(expected.map(|expected| [own, expected]));
                 }
             }
+        }
+    }
+
+    fn add_list(&mut self, path: &str, times: Vec<(usize, usize)>) {
+        if times.len() > 1 && BTreeSet::from_iter(&times).len() == times.len() {
+            self.0.entry(path.to_owned()).or_default().lists.push(times);
         }
     }
 

@@ -26,6 +26,10 @@ enum Trait {
     BootId,
     /// Rows are lists, in which ids and values share a path.
     Columns,
+    /// The rows are joined in one text.
+    Joined,
+    /// Each row is a text that also holds an id.
+    Lines,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -79,9 +83,9 @@ impl Model {
     fn dump(&self, place: Place) -> Json {
         let Place {
             process,
-            node,
             group,
             time,
+            ..
         } = place;
         let strikes = (process, group) == (0, 1) || self.draw(("bug", process, group), 4) == 0;
         let bug = self
@@ -95,10 +99,20 @@ impl Model {
             Some(Bug::Garbles) => rows[2] = if rows[2].is_string() { json!("?") } else { json!(0) },
             None => {}
         }
-        let mut document = match self.data {
+        let document = match self.data {
             Data::Sums => json!({ "sum": 100 + rows.iter().filter_map(Json::as_u64).sum::<u64>() }),
             _ => json!({ "rows": rows }),
         };
+        self.with_traits(document, place)
+    }
+
+    fn with_traits(&self, mut document: Json, place: Place) -> Json {
+        let Place {
+            process,
+            node,
+            group,
+            time,
+        } = place;
         for own in &self.traits {
             let id = |at: usize| format!("{:x}", self.draw((process, group, at), u64::MAX));
             match (own, document.get_mut("rows")) {
@@ -120,6 +134,20 @@ impl Model {
                             .enumerate()
                             .map(|(at, row)| json!([id(at), row])),
                     );
+                }
+                (Trait::Lines, Some(Json::Array(rows))) if matches!(self.data, Data::Words) => {
+                    for (at, row) in rows.iter_mut().enumerate() {
+                        if let Some(word) = row
+                            .as_str()
+                            .filter(|_| !self.traits.contains(&Trait::Joined))
+                        {
+                            *row = format!("id={} value={word}", id(at)).into();
+                        }
+                    }
+                }
+                (Trait::Joined, Some(Json::Array(rows))) if !rows[0].is_array() => {
+                    let texts = Vec::from_iter(rows.iter().filter_map(written::text_of));
+                    document["rows"] = texts.join(",").into();
                 }
                 (Trait::Orders, Some(Json::Array(rows))) => {
                     for last in 1..rows.len() {
@@ -241,9 +269,11 @@ fn model(bugs: &'static [Option<Bug>]) -> impl Strategy<Value = Model> {
             ServingNode,
             BootId,
             Columns,
+            Lines,
             Orders,
+            Joined,
         ][..],
-        0..=9,
+        0..=11,
     );
     let data = select(&[Data::Words, Data::Numbers, Data::Sums][..]);
     (any::<u64>(), traits, data, select(bugs)).prop_map(|(seed, traits, data, bug)| Model {

@@ -150,10 +150,12 @@ impl<'a> Noise<'a> {
     /// choice.
     fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
         let is_choice = |(request, difference): &Found<'_>| {
-            let is_written =
-                |side: &Option<&Json>| side.is_some_and(|side| group.has_written(side));
+            let is_written = |side: &Option<&Json>| {
+                side.is_some_and(|side| !group.has_written_items(side).contains(&false))
+            };
             difference.kind == Kind::Value
-                && difference.sides.iter().all(is_written)
+                && (difference.sides.iter().all(is_written)
+                    || difference.have_own_words(group) == [true; 2])
                 && !self.recorded.is_read(&request.replace(&group.name, GROUP))
         };
         let first_choice = |other: &'a Instance| {

@@ -3,8 +3,11 @@
 use serde_json::Value as Json;
 
 use super::recorded::{Group, Operation};
+use super::texts;
 
 const WORD_BYTES_MIN: usize = 3;
+/// A text is judged by this many of its items.
+const ITEMS_MAX: usize = 16;
 /// A number within this share of a written one is taken for that.
 const CLOSE: f64 = 0.001;
 /// A smaller number is not taken for a lifetime.
@@ -52,7 +55,11 @@ impl Group {
         else {
             return false;
         };
-        let is_same = |value: &Json| text_of(value).is_some_and(|own| own == text);
+        let is_same = |value: &Json| {
+            text_of(value).is_some_and(|own| {
+                own == text || is_word(text) && positions(&own, text).next().is_some()
+            })
+        };
         let earlier = self.operations[..first].iter();
         !earlier
             .flat_map(|operation| &operation.responses)
@@ -61,6 +68,19 @@ impl Group {
 
     pub fn has_written(&self, scalar: &Json) -> bool {
         text_of(scalar).is_some_and(|text| self.has_sent(&text))
+    }
+
+    /// Whether the group has written the value, or else each of the items that it joins.
+    pub fn has_written_items(&self, scalar: &Json) -> Vec<bool> {
+        let (is_whole, items) = (
+            self.has_written(scalar),
+            texts::items(scalar.as_str().unwrap_or_default()),
+        );
+        if is_whole || items.len() < 2 {
+            return vec![is_whole];
+        }
+        let first = items.into_iter().take(ITEMS_MAX);
+        first.map(|item| self.has_sent(item)).collect()
     }
 
     pub fn has_written_word(&self, text: &str) -> bool {
@@ -106,6 +126,30 @@ impl Group {
                 !given.is_empty() && is_close(given) && (value.is_boolean() || self.has_sent(given))
             })
         })
+    }
+
+    /// The words within the texts of a value. The group's name is no data.
+    pub fn words_in<'v>(&self, value: &'v Json) -> Vec<&'v str> {
+        match value {
+            Json::Array(items) => items.iter().flat_map(|item| self.words_in(item)).collect(),
+            Json::Object(fields) => fields
+                .values()
+                .flat_map(|field| self.words_in(field))
+                .collect(),
+            Json::String(text) => texts::words(text)
+                .filter(|word| !word.contains(&self.name))
+                .collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Where the group has first written each of several words in a text.
+    pub fn words_written_at(&self, text: &Json) -> Vec<(usize, usize)> {
+        let words = self.words_in(text);
+        let first = words.iter().take(ITEMS_MAX).filter(|_| words.len() > 1);
+        first
+            .filter_map(|word| self.written_at(&(*word).into()))
+            .collect()
     }
 
     /// Where the group has first written the newest of the words in a value.

@@ -55,6 +55,38 @@ fn no_difference_counts_if_ids_are_shared_or_lifetimes_ignore_the_clock() {
 }
 
 #[test]
+fn an_id_may_be_given_again_after_a_restart_only_if_it_was_freed() {
+    let read = |history: &mut History, response: &Json| {
+        let sent = json!({ COPY: null, SENT: { READ: "GET 7" } });
+        history.call("n1", DUMP, sent, (OpType::Ok, json!({ READ: response })));
+    };
+    for (state, is_shared, expected) in [
+        (json!({ ERROR: "404" }), true, "unknown"),
+        (json!({ ERROR: "404" }), false, CHANGED),
+        (json!(["own"]), true, CHANGED),
+    ] {
+        let mut history = History::new(Json::Null, json!([]));
+        history.op(OpType::Ok, json!("OK"));
+        read(&mut history, &state);
+        history.event(
+            "kill",
+            value(&json!({ "event": "begin", "what": "kill" })).unwrap(),
+        );
+        let other = history.0.len();
+        if is_shared {
+            history.op(OpType::Ok, json!("OK"));
+            read(&mut history, &json!([1, 2]));
+        }
+        history.0[other..]
+            .iter_mut()
+            .for_each(|op| op.key = Some(Value::str("g2")));
+        read(&mut history, &json!([1, 2]));
+        history.instances(6, &[json!("OK")], &[(1, state)]);
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
 fn an_error_that_ends_once_the_store_serves_is_no_response() {
     let loading = json!({ ERROR: "400 loading" });
     for (comes_again, expected) in [(false, "unknown"), (true, CHANGED)] {
