@@ -17,6 +17,7 @@ pub const TESTS: &[Test] = tests![
     the_binary_writes_the_pytest_fixture,
     only_a_failed_test_of_pytest_is_a_violation,
     parallel_tests_take_turns_with_the_fixture,
+    a_fault_of_a_modules_fixture_lasts_through_its_tests,
     a_test_ends_no_fault_of_a_parallel_test,
     a_mistake_in_a_test_command_is_neither_a_pass_nor_a_violation,
     a_program_starts_and_ends_faults,
@@ -62,12 +63,14 @@ fn the_binary_writes_the_pytest_fixture() -> Outcome {
 }
 
 fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
+    const NO_PROGRAM: &str = "import subprocess\ndef test_a(): subprocess.run(['./no-such'])";
     let lab = real::lab(&["pytest"])?;
     for (test, options, exit, said) in [
         ("def test_a(): pass", "--no-such-flag", 4, "called wrongly"),
         ("def test_a(): pass", "-k other", 4, "found no tests"),
         ("import no_such_module", "", 4, "could not load"),
         ("def test_a(typo): pass", "", 4, "in its own code"),
+        (NO_PROGRAM, "", 4, "in its own code"),
         ("def test_a(): assert 0", "", 1, "failed a test command"),
     ] {
         fs::write(lab.path("test_a.py"), test).unwrap();
@@ -97,6 +100,27 @@ def test_second(request):
     let both = "pytest -p no:faultbench test_a.py::test_first &
         pytest -p no:faultbench test_a.py::test_second; wait $!";
     expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
+    Ok(())
+}
+
+fn a_fault_of_a_modules_fixture_lasts_through_its_tests() -> Outcome {
+    let lab = real::lab(&["pytest"])?;
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
+    let tests = "import pytest, faultbench
+faults = []
+@pytest.fixture(scope='class')
+def down():
+    faults.append(faultbench.Cluster().start('kill:n2'))
+class TestWhileDown:
+    def test_first(self, down, cluster):
+        faults.append(cluster.start('pause:n3'))
+    def test_second(self, down, cluster):
+        assert [fault._has_ended() for fault in faults] == [False, True]
+def test_afterwards(cluster):
+    assert faults[0]._has_ended()";
+    fs::write(lab.path("test_a.py"), tests).unwrap();
+    let run = script(&lab, &[PLAIN], "pytest -p no:faultbench test_a.py");
+    expect(&run, 0, "under 2 observed faults");
     Ok(())
 }
 

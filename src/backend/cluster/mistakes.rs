@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use super::command::NOT_EXECUTED;
 
 const NO_PROGRAM: &str = "could not start a program";
+const NO_FILE: &str = "could not open a file or start a program";
 const NOT_LOADED: &str = "could not load its tests";
 const NO_TESTS: &str = "found no tests";
 const USAGE: &str = "was called wrongly";
@@ -56,6 +57,16 @@ const OWN_ERRORS: [&str; 6] = [
     "Failed: ScopeMismatch",
     "Failed: async def functions",
 ];
+/// How a shell ends its message about a file or a program that a script names.
+const SHELL_ERRORS: [&str; 5] = [
+    ": No such file or directory",
+    ": No such file",
+    ": not found",
+    ": command not found",
+    ": Permission denied",
+];
+/// The errors with which Python's `subprocess` fails to start a program.
+const START_ERRORS: [&str; 2] = ["FileNotFoundError", "PermissionError"];
 /// pytest cuts a reason off at the end of the line. These are the least characters that tell one.
 const REASON_CHARS_MIN: usize = 10;
 /// A shorter line of its summary has room for a reason. Only a missing fixture then gives none.
@@ -88,8 +99,10 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
     let is_named = |word: &String| {
         is_pytest(word) || lines.is_empty() && word.split_whitespace().any(is_pytest)
     };
-    if NOT_EXECUTED.contains(&code) {
+    if NOT_EXECUTED.contains(&code) || has_not_started_program(&lines) {
         Some(NO_PROGRAM)
+    } else if last.iter().any(|line| is_shell_error(line)) {
+        Some(NO_FILE)
     } else if PYTEST_CODES.contains(&code) && argv.iter().any(is_named) {
         meaning(&PYTEST_WORDS, output).or(Some(UNFINISHED))
     } else if has_pytest_errors(last) && lacks_test_or_fixture(&lines) || is_syntax_error(&lines) {
@@ -148,7 +161,40 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
         .iter()
         .any(|line| line.contains(" short test summary info "))
         || lines.last() == Some(&&*format!("FAILED (errors={})", listed.len()));
-    is_whole && !listed.is_empty() && listed.into_iter().all(is_own)
+    // A long name leaves no room for the reason, but each traceback ends with its place and kind.
+    let raised = Vec::from_iter(lines.iter().filter_map(|line| raised_at(line)));
+    let is_own_kind = |(file, kind): &(&str, &str)| {
+        OWN_ERRORS.contains(kind) || file.ends_with("subprocess.py") && START_ERRORS.contains(kind)
+    };
+    let are_own_kinds = raised.len() >= listed.len() && raised.iter().all(is_own_kind);
+    is_whole && !listed.is_empty() && (are_own_kinds || listed.into_iter().all(is_own))
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u32>().is_ok()
+}
+
+/// The file and the kind of error in a line such as `a.py:7: KeyError`.
+fn raised_at(line: &str) -> Option<(&str, &str)> {
+    let (place, kind) = line.trim_end().split_once(": ")?;
+    let (file, number) = place.rsplit_once(':')?;
+    (is_number(number) && !kind.contains(' ')).then_some((file, kind))
+}
+
+/// Whether the line is like `a.sh: line 3: b: No such file or directory`. dash has no word `line`.
+fn is_shell_error(line: &str) -> bool {
+    let parts = Vec::from_iter(line.split(": "));
+    matches!(parts[..], [_, place, _, _, ..] if is_number(place.trim_start_matches("line ")))
+        && SHELL_ERRORS.iter().any(|end| line.ends_with(end))
+}
+
+/// Whether the output ends with the traceback of a program that Python could not start.
+fn has_not_started_program(lines: &[&str]) -> bool {
+    let [.., place, _, error] = lines else {
+        return false;
+    };
+    place.ends_with(", in _execute_child")
+        && START_ERRORS.iter().any(|kind| error.starts_with(kind))
 }
 
 /// Such a line outweighs any mistake. A fixture that raises an error may have checked the store.
@@ -277,6 +323,36 @@ mod tests {
             "./a.sh: 3: Syntax error: end of file unexpected",
         ] {
             assert_eq!(found("sh", 1, output), Some(BROKEN), "{output}");
+        }
+    }
+
+    #[test]
+    fn a_missing_file_or_program_is_a_mistake() {
+        let in_python =
+            "  File \"subprocess.py\", line 9, in _execute_child\n    raise\nFileNotFoundError: x";
+        for (output, expected) in [
+            ("./a: line 3: ./b: No such file or directory", NO_FILE),
+            ("./a: 3: curll: not found\nwrote 7, read nothing", NO_FILE),
+            (in_python, NO_PROGRAM),
+        ] {
+            assert_eq!(found("sh", 1, output), Some(expected), "{output}");
+        }
+        let failed = summary("FAILED a.py::test_a");
+        for (places, expected) in [
+            ("lib/subprocess.py:9: FileNotFoundError", Some(BROKEN)),
+            ("a.py:9: NameError", Some(BROKEN)),
+            ("a.py:9: FileNotFoundError", None),
+            ("a.py:8: NameError\na.py:9: AssertionError", None),
+        ] {
+            let output = format!("{places}\n{failed}");
+            assert_eq!(found("pytest", 1, &output), expected, "{output}");
+        }
+        for output in [
+            "get: 404: not found",
+            "error: key 7 not found",
+            "./a: line 3: /dev/tcp/n1/80: Connection refused",
+        ] {
+            assert_eq!(found("sh", 1, output), None, "{output}");
         }
     }
 

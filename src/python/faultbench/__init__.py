@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -46,6 +46,16 @@ class Fault:
         (self._state,) = self._cluster._ask("end", str(self._state["fault"]))["faults"]
         return str(self._state["evidence"])
 
+    def _has_ended(self) -> bool:
+        if self._state["state"] == "active":
+            self.fired()
+        return bool(self._state["state"] == "ended")
+
+
+# The plugin for pytest learns here of a fault that is about to start, and of all that have started.
+_before_start: list[Callable[[], None]] = []
+_started: list[Fault] = []
+
 
 class Cluster:
     """The cluster of the run that has started this program."""
@@ -61,7 +71,11 @@ class Cluster:
 
     def start(self, fault: str) -> Fault:
         """Starts a fault in the grammar of `--schedule`. It lasts until it is ended."""
-        return Fault(self, self._ask("start", "--", fault))
+        for prepare in _before_start:
+            prepare()
+        started = Fault(self, self._ask("start", "--", fault))
+        _started.append(started)
+        return started
 
     @contextmanager
     def fault(self, fault: str) -> Iterator[Fault]:
