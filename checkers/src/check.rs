@@ -44,6 +44,7 @@ use crate::{Op, OpType, Process, Value};
 use assertions::Assertions;
 use budget::Budget;
 use commands::CommandChecks;
+use contradictions::Rejected;
 use durability::Durability;
 pub(crate) use foresight::{Foresight, Reads};
 pub use keys::Separator;
@@ -66,8 +67,10 @@ pub struct Check {
     observer: Observer,
     /// Whether any operation queried the store's state.
     is_asked: bool,
-    /// Whether any completion revealed part of the store's state.
-    has_observation: bool,
+    /// The completions that revealed part of the store's state. They are counted beyond the first
+    /// only if every result is judged.
+    observations: u64,
+    rejected: Rejected,
     updates: Updates,
     /// The number of rejected events and unreadable lines.
     left_out: u64,
@@ -98,7 +101,8 @@ impl Check {
             succeeded: 0,
             observer: Observer::of(functions),
             is_asked: false,
-            has_observation: false,
+            observations: 0,
+            rejected: Rejected::default(),
             updates: Updates::new(params.init.is_some()),
             left_out: 0,
             durability: None,
@@ -193,6 +197,21 @@ impl Check {
             foresight.starts_empty = true;
             foresight.is_always_reported = true;
         }
+    }
+
+    /// Takes any result that the model cannot give for a violation, and not for a malformed event.
+    /// The caller must then ask for the [unclear ones](Check::unclear_results).
+    #[doc(hidden)]
+    pub fn judge_every_result(&mut self) {
+        self.rejected.are_all_judged = true;
+    }
+
+    /// The impossible results that may be errors. `None` if so many are impossible that the model
+    /// does not fit the history.
+    #[doc(hidden)]
+    pub fn unclear_results(&self) -> Option<&[Value]> {
+        let fits = (self.rejected).are_exceptions(self.observations, self.updates.are_amounts);
+        fits.then_some(&self.rejected.unclear)
     }
 
     /// Records that `lines` lines of the history could not be read.
@@ -295,7 +314,9 @@ impl Check {
             self.updates.take(self.observer, call, op);
         }
         self.is_asked = self.is_asked || self.observer.asks(op);
-        self.has_observation = self.has_observation || self.observer.seen(op).observations > 0;
+        if self.observations == 0 || self.rejected.are_all_judged {
+            self.observations += u64::from(self.observer.seen(op).observations > 0);
+        }
         Ok(())
     }
 
@@ -303,13 +324,13 @@ impl Check {
     #[cold]
     #[inline(never)]
     fn judge_rejected(&mut self, call: CallId, op: &Op, error: OpError) -> Result<(), OpError> {
-        let Some(finding) = contradictions::of_rejected(op).filter(|_| self.has_observation) else {
+        let Some(finding) = self.rejected.judge(op, self.observations > 0) else {
             return Err(error);
         };
         self.contradiction.get_or_insert(finding);
         let unknown = Op {
             kind: OpType::Info,
-            value: Value::Nil,
+            value: contradictions::without_results(op),
             ..op.clone()
         };
         self.judge(call, &unknown).map_err(|_| error)
@@ -362,7 +383,7 @@ impl Check {
             durability.conclude(&mut report);
         }
         let is_unasked = self.succeeded > 0 && !self.is_asked;
-        report.shows_nothing |= !self.has_observation && report.validity != Validity::Invalid;
+        report.shows_nothing |= self.observations == 0 && report.validity != Validity::Invalid;
         if report.shows_nothing && report.validity == Validity::Valid && is_unasked {
             report.shows_nothing = false;
             report.warnings.push(NO_READS.to_owned());

@@ -56,7 +56,7 @@ mod scratch;
 pub(crate) mod swaps;
 mod times;
 mod transaction;
-mod unused;
+pub(crate) mod unused;
 mod utf16;
 mod window;
 mod wrapped;

@@ -4,6 +4,7 @@ mod advice;
 mod evidence;
 mod forms;
 mod guesses;
+mod impossible;
 mod joins;
 mod layouts;
 mod outcomes;

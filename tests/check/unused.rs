@@ -361,3 +361,78 @@ fn only_words_beside_a_key_may_be_a_part_of_it() {
     let tenants = with_field(|number, _| json!(["acme", "acme", "globex"][number % 3]));
     expect(&[], &tenants, 2, "violation with --map 'key=key,key=zq'");
 }
+
+/// Two clients write and read two objects in turn. The field `name` tells these apart, and each
+/// read finds the last write of the same object, or else of any.
+fn with_objects(name: &str, objects: [&str; 2], are_apart: bool) -> String {
+    let call = |number: usize| {
+        let (round, object) = (number / 4, number % 2);
+        let (f, field, value) = match number % 4 {
+            0 | 1 => ("put", "value", 2 * round + object + 1),
+            _ => (
+                "get",
+                "result",
+                2 * round + if are_apart { object + 1 } else { 2 },
+            ),
+        };
+        let call = json!({
+            "client": number % 3, "op": f, name: objects[object], field: value,
+            "start": 10 * number, "end": 10 * number + 5,
+        });
+        format!("{call}\n")
+    };
+    (0..24).map(call).collect()
+}
+
+#[test]
+fn the_values_of_a_field_can_outweigh_its_name() {
+    for name in ["node", "host", "region", "session", "endpoint"] {
+        let option = format!("with --map 'key={name}'");
+        for keys in [["/cfg/a", "/cfg/b"], ["k1", "k2"]] {
+            expect(
+                &[],
+                &with_objects(name, keys, true),
+                2,
+                &format!("valid {option}"),
+            );
+            expect(
+                &[],
+                &with_objects(name, keys, false),
+                2,
+                &format!("violation {option}"),
+            );
+        }
+        let words = ["east", "west"];
+        expect(
+            &[],
+            &with_objects(name, words, true),
+            2,
+            &format!("valid {option}"),
+        );
+        expect(&[], &with_objects(name, words, false), 0, "valid");
+        expect(&[], &with_objects(name, ["n1", "n2"], true), 1, "VIOLATION");
+    }
+    let as_node = ["--map", "node=node"];
+    expect(
+        &as_node,
+        &with_objects("node", ["k1", "k2"], true),
+        1,
+        "VIOLATION",
+    );
+    expect(
+        &[],
+        &with_objects("served_by", ["db-1", "db-2"], false),
+        0,
+        "valid",
+    );
+}
+
+#[test]
+fn the_node_of_jepsens_events_may_be_their_key() {
+    let calls = [
+        (0, "write", r#"1,"node":"/a""#, r#"1,"node":"/a""#),
+        (0, "write", r#"2,"node":"/b""#, r#"2,"node":"/b""#),
+        (1, "read", r#"null,"node":"/a""#, r#"1,"node":"/a""#),
+    ];
+    expect(&[], &events(&calls), 2, "valid with --map 'key=node'");
+}

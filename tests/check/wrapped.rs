@@ -221,38 +221,9 @@ fn no_wrapper_around_a_read_accuses_a_store_or_excuses_one() {
 }
 
 #[test]
-fn a_result_that_no_state_explains_is_a_violation() {
-    let counted = |result: &str| {
-        let read = format!(r#""op":"get","result":{result}"#);
-        calls(&[
-            r#""op":"incr","value":1"#,
-            r#""op":"get","result":1"#,
-            &read,
-        ])
-    };
-    for result in ["1.5", "true", "1180591620717411303424"] {
-        expect(
-            &[],
-            &counted(result),
-            1,
-            &format!("can never return {result}"),
-        );
-    }
-    expect(
-        &[],
-        &counted(r#""NOTLEADER""#),
-        254,
-        "expected a whole number",
-    );
+fn a_count_that_no_state_explains_is_a_violation() {
     let counts = deleted([r#""result":1"#, r#""result":0"#]);
     expect(&["--map", "flag=del"], &counts, 0, "valid");
     let twice = deleted([r#""result":2"#, r#""result":0"#]);
     expect(&["--map", "flag=del"], &twice, 1, "can never return 2");
-}
-
-#[test]
-fn an_error_in_place_of_a_number_accuses_no_store() {
-    let read = r#""op":"get","result":"ETIMEDOUT""#;
-    let history = calls(&[r#""op":"put","value":1"#, read, r#""op":"get","result":1"#]);
-    expect(&[], &history, 2, "valid with --map 'result:ETIMEDOUT=info'");
 }

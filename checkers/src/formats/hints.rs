@@ -115,6 +115,17 @@ impl ErrorText {
     }
 }
 
+/// Whether a result is a word or a sentence, as the errors that stand in place of a number are.
+pub(crate) fn may_be_error(result: &Value) -> bool {
+    let is_worded = |text: &str| {
+        text.starts_with(char::is_alphabetic)
+            || text.contains(' ') && text.contains(char::is_alphabetic)
+    };
+    result
+        .as_name()
+        .is_some_and(|text| is_worded(text.trim_start_matches(['-', '(', '<', '!'])))
+}
+
 fn has_digit(word: &str) -> bool {
     word.bytes().any(|byte| byte.is_ascii_digit())
 }

@@ -14,6 +14,7 @@ mod failures;
 mod functions;
 mod guesses;
 mod habits;
+mod keys;
 mod leftovers;
 mod omitted;
 mod outcomes;
@@ -168,6 +169,7 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
+        roles.repeated_keys = keys::repeated((&table, &roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
@@ -346,7 +348,7 @@ impl Layout {
             || call.outcome == Meaning::Ok
                 && self.roles.has(Role::Error)
                 && self.roles.type_decides(&self.table, row);
-        let op = Op {
+        let mut op = Op {
             time: time.map(times::nanoseconds),
             kind,
             process: Process::Client(event.process),
@@ -359,6 +361,9 @@ impl Layout {
                 .flatten(),
             ..Op::default()
         };
+        if let Some(key) = keys::of_other_request(fields, &call).filter(|_| kind == OpType::Ok) {
+            op.mark_contradiction(key);
+        }
         Ok((row, op))
     }
 

@@ -101,6 +101,19 @@ pub(crate) fn result_of(value: &Value, is_keyed: bool) -> &Value {
     }
 }
 
+/// The part of a completion's value that a `result:` entry names.
+pub(crate) fn result_in(op: &Op) -> &Value {
+    result_of(&op.value, op.key.is_none() && op.f != "txn")
+}
+
+/// How a `result:` entry spells a result.
+pub(crate) fn entry_for(result: &Value) -> Cow<'_, str> {
+    match result {
+        Value::List(_) => result.to_string().into(),
+        _ => word_of(result),
+    }
+}
+
 impl Map {
     /// Adds the entries of `other`, which take precedence.
     pub fn add(&mut self, other: &Map) {
@@ -341,10 +354,13 @@ impl Map {
             (OpType::Ok, Some(error)) if self.overrules(op, error).is_some() => {
                 self.overrules(op, error)
             }
-            (OpType::Ok, _) => match result_of(&op.value, op.key.is_none()) {
+            (OpType::Ok, _) => match result_in(op) {
+                Value::Nil => None,
                 Value::Int(_) if self.words.iter().all(|w| w.field != "result") => None,
-                Value::Nil | Value::List(_) | Value::Set(_) | Value::Packed(_) => None,
-                result => self.meaning("result", &word_of(result)),
+                Value::List(_) | Value::Set(_) | Value::Packed(_) if !self.names_collection() => {
+                    None
+                }
+                result => self.meaning("result", &entry_for(result)),
             },
             (OpType::Fail | OpType::Info, Some(error)) => {
                 let exact = self.meaning("error", &word_of(error));
@@ -354,6 +370,12 @@ impl Map {
             _ => None,
         };
         Meaning::from_name(name?)
+    }
+
+    fn names_collection(&self) -> bool {
+        self.words
+            .iter()
+            .any(|entry| entry.word.starts_with(['[', '#']))
     }
 
     /// The outcome that an entry gives an update which has both the type `ok` and an error.
@@ -398,7 +420,9 @@ impl Map {
         let reads = Usage::of(&op.f) == Some(Usage::Reads);
         if op.kind == OpType::Ok || reads {
             match &mut op.value {
-                Value::List(pair) if pair.len() == 2 && op.key.is_none() => pair[1] = Value::Nil,
+                Value::List(pair) if pair.len() == 2 && op.key.is_none() && op.f != "txn" => {
+                    pair[1] = Value::Nil
+                }
                 value => *value = Value::Nil,
             }
         }

@@ -20,6 +20,7 @@ use answer::{Answers, Called, Functions};
 pub(super) use answer::{is_sentence, is_words};
 use clock::Clock;
 use key::Requests;
+pub(crate) use key::names_key;
 
 /// The most pairs of fields that are tried as the times of invocations and of completions.
 const PAIRS_MAX: usize = 4;
@@ -67,6 +68,7 @@ pub(super) struct Unused {
     fields: Vec<Field>,
     functions: Functions,
     calls: usize,
+    reads_with_data: usize,
     first_time: Option<i128>,
     /// Whether the events have times, and these are not all equal.
     has_times: bool,
@@ -110,7 +112,7 @@ impl Unused {
         self.fields.push(Field {
             path: path.to_owned(),
             is_incidental: is_incidental(name),
-            requests: Requests::named(name),
+            requests: Requests::named(name, is_incidental(name)),
             answers: Answers::new(is_error),
             clock: Clock::named(name),
         });
@@ -136,6 +138,14 @@ impl Unused {
             End::Success { .. } => self.functions.count_success(event.f),
             End::NotYet | End::NoSuccess => Called::default(),
         };
+        let has_result = matches!(
+            event.end,
+            End::Success {
+                has_result: true,
+                ..
+            }
+        );
+        self.reads_with_data += usize::from(has_result && function.reads);
         for (number, value) in values.iter().copied() {
             // It only repeats the function.
             if value
@@ -145,7 +155,7 @@ impl Unused {
                 continue;
             }
             let field = &mut self.fields[number];
-            let is_echo = field.requests.see(event, value, field.is_incidental);
+            let is_echo = field.requests.see(event, value);
             if event.end != End::NotYet && (!is_echo || lexicon::is_no_error(value)) {
                 field.answers.see(event.end, function, value);
             }
@@ -186,21 +196,25 @@ impl Unused {
         if !self.has_times && !self.has_whole_calls {
             readings.extend(self.as_time(number));
         }
+        readings.extend(self.as_key(number, keys));
+        readings
+    }
+
+    /// Those of the [readings](Unused::readings) in which the field is a part of the key.
+    pub fn as_key(&self, number: usize, keys: &[&str]) -> Vec<Reading> {
+        let field = &self.fields[number];
         let mut key = Map::default();
-        for part in keys.iter().chain([&path]) {
+        for part in keys.iter().chain([&&*field.path]) {
             key.add(&Map::of_field(Role::Key, part));
         }
-        let directions =
-            field
-                .requests
-                .as_key(self.calls, self.has_keys_in_values, !keys.is_empty());
-        readings.extend(directions.map(|is_stricter| Reading {
+        let directions = field.requests.as_key(self, !keys.is_empty());
+        let reading = |is_stricter| Reading {
             what: "the key",
             role: Role::Key,
             map: key.clone(),
             is_stricter,
-        }));
-        readings
+        };
+        directions.map(reading).collect()
     }
 
     fn as_time(&self, number: usize) -> Vec<Reading> {

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use crate::Value;
+use crate::formats::map::entry_for;
 use crate::formats::{Map, Rival};
 
 /// An option that settles a question about a history.
@@ -52,6 +53,28 @@ pub struct Alternative {
 }
 
 impl Alternative {
+    /// The reading in which these results are errors, unless `settled` says what they are.
+    #[doc(hidden)]
+    pub fn of_errors<'v>(
+        results: impl IntoIterator<Item = &'v Value>,
+        settled: &Map,
+    ) -> Option<Alternative> {
+        let is_open = |result: &&Value| settled.meaning("result", &entry_for(result)).is_none();
+        let open = Vec::from_iter(results.into_iter().filter(is_open));
+        let question = format!(
+            "whether the result {:.80} is an error",
+            open.first()?.to_string()
+        );
+        let [this, other] = ["value", "info"].map(|meaning| {
+            let mut map = Map::default();
+            for result in &open {
+                map.add(&Map::of_word("result", &entry_for(result), meaning));
+            }
+            Choice::Map(map)
+        });
+        Some(Alternative::milder(question, this, other))
+    }
+
     /// A reading in which a violation may be none.
     pub(super) fn milder(question: impl Into<String>, this: Choice, other: Choice) -> Alternative {
         Alternative {

@@ -9,7 +9,7 @@ use super::answers::is_absence;
 use super::claims::Judged;
 use super::errors::Errors;
 use super::understand::Understood;
-use crate::formats::hints::ErrorText;
+use crate::formats::hints::{ErrorText, may_be_error};
 use crate::formats::lexicon::{Meaning, Usage, plain};
 use crate::formats::map::{result_of, word_of};
 use crate::formats::{Map, Rival, swaps};
@@ -59,8 +59,8 @@ struct Suspect {
 #[derive(Debug, Default)]
 pub(super) struct Clues {
     suspects: Vec<Suspect>,
-    /// The first word that a read returned, and whether any client wrote a word.
-    word_read: Option<Value>,
+    /// The first words that reads returned, and whether any client wrote a word.
+    words_read: Vec<Value>,
     has_written_words: bool,
     has_written_booleans: bool,
     /// Whether a write was invoked without a value, and whether any call was invoked with one.
@@ -205,14 +205,17 @@ impl Clues {
         let is_asked = op.kind == OpType::Invoke;
         if let Some(word) = value.as_name() {
             self.has_written_words |= is_asked;
-            if word.len() > WORD_BYTES_MAX || word.bytes().any(|byte| byte.is_ascii_digit()) {
-                return;
+            let is_short =
+                word.len() <= WORD_BYTES_MAX && !word.bytes().any(|byte| byte.is_ascii_digit());
+            if !self.has_written_words
+                && self.words_read.len() < Clues::SUSPECTS_MAX
+                && (is_short || may_be_error(value))
+                && Usage::of(&op.f) == Some(Usage::Reads)
+                && !self.words_read.contains(value)
+            {
+                self.words_read.push(value.clone());
             }
-            if !is_asked && !self.has_written_words && Usage::of(&op.f) == Some(Usage::Reads) {
-                self.word_read.get_or_insert_with(|| value.clone());
-            }
-            let is_error = !self.has_written_words && ErrorText::of(value).lost_answer().is_some();
-            if !is_placeholder(word) && Meaning::of(word).is_none() && !is_error {
+            if !is_short || !is_placeholder(word) && Meaning::of(word).is_none() {
                 return;
             }
         }

@@ -20,6 +20,7 @@ use super::understand::{Asked, Understood, understand};
 use super::{replaced, words};
 use crate::formats::Map;
 use crate::formats::lexicon::Usage;
+use crate::formats::unused::names_key;
 use crate::history::value::{MicroF, MicroValue};
 use crate::linearizable::expiring;
 use crate::{Op, OpType, Process, Value};
@@ -221,7 +222,7 @@ impl Survey {
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
     /// their transactions are objects, only one event of a call has its key, false may have been
-    /// left out of their answers, or their results may be wrapped in objects.
+    /// left out of their answers, their results may be wrapped in objects, or their nodes are keys.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;
@@ -233,6 +234,9 @@ impl Survey {
         self.lacks_arguments()
             || may_omit_false(&calls)
             || may_wrap_results(&calls)
+            || calls
+                .iter()
+                .any(|op| op.key.is_none() && op.node.as_deref().is_some_and(names_key))
             || calls.iter().any(|op| op.f == "txn" && has_objects(op))
             || keys.is_some_and(|(asked, answered)| asked != answered)
     }

@@ -51,6 +51,10 @@ pub(super) fn find(
         let first = analysis.reading.choices.clone();
         let choices = path.iter().fold(first, |all, it| all.with(&it.other));
         let (reading, fed) = reading::settle(source, request, choices).ok()?;
+        // A reading that only makes results impossible does not fit a valid file.
+        if is_valid && reading.choices.judges_every_result {
+            return None;
+        }
         finish(reading, fed.ok()?, (source, request), (start, false)).ok()
     };
     let mut readings = Readings {

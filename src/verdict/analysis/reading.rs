@@ -26,6 +26,8 @@ pub(super) struct Choices {
     pub asked: Asked,
     pub map: Map,
     pub init: Option<Value>,
+    /// Whether a result that the checker rejects is a violation, and no reason to refuse the file.
+    pub judges_every_result: bool,
 }
 
 /// One way to read a history.
@@ -61,11 +63,13 @@ impl Choices {
             asked: request.asked,
             map,
             init: request.params.init.clone(),
+            judges_every_result: false,
         }
     }
 
     pub fn with(&self, choice: &Choice) -> Choices {
         let mut choices = self.clone();
+        choices.judges_every_result = false;
         match choice {
             Choice::Map(map) => choices.map.add(map),
             Choice::Independent(is_so) => choices.asked.independent = Some(*is_so),
@@ -178,7 +182,7 @@ pub(super) fn settle<'a>(
             .alternatives
             .extend(rivals.into_iter().map(Alternative::from));
         let layout = reader.layout().cloned();
-        let reading = Reading {
+        let mut reading = Reading {
             doubt: survey.doubt(&understood, &choices.map),
             choices,
             understood,
@@ -189,6 +193,7 @@ pub(super) fn settle<'a>(
             Some((_, fed)) => fed,
             None => reading.feed(source, request, None),
         };
+        let fed = fed.or_else(|error| reading.judge_every_result(source, request, error));
         return Ok((reading, fed));
     }
 }
@@ -297,6 +302,27 @@ impl Reading {
         }
     }
 
+    /// Only the whole history shows whether the store or the model is to blame for a result that
+    /// the checker has rejected with this `error`.
+    fn judge_every_result<'a>(
+        &mut self,
+        source: &'a Source,
+        request: &Request,
+        error: AnalysisError,
+    ) -> Result<Fed<'a>, AnalysisError> {
+        if !matches!(error, AnalysisError::Op { .. }) {
+            return Err(error);
+        }
+        self.choices.judges_every_result = true;
+        let Ok(fed) = self.feed(source, request, None) else {
+            return Err(error);
+        };
+        let unclear = fed.intake.checker.unclear_results().ok_or(error)?;
+        let errors = Alternative::of_errors(unclear, &self.choices.map);
+        self.understood.alternatives.extend(errors);
+        Ok(fed)
+    }
+
     /// Reads the history again, and feeds it to a new checker.
     pub(super) fn feed<'a>(
         &self,
@@ -344,6 +370,9 @@ fn feed<'a>(
     params.failed_cas_informs = choices.map.failed_cas_informs() == Some(true);
     let checked = request.check(model, &params);
     let (mut check, failure) = checked.map_err(|problem| source.problem(problem))?;
+    if choices.judges_every_result {
+        check.judge_every_result();
+    }
     let ignores_time = params
         .consistency
         .iter()

@@ -123,11 +123,10 @@ impl Data<'_> {
         let of_row = |row| {
             let parts = self.roles.all(Role::Key).iter();
             let mut parts: Vec<Value> = parts
+                .filter(|at| !self.roles.repeated_keys.contains(at))
                 .filter_map(|at| Some(self.table.whole(row, *at)?.into_owned()))
                 .filter(|part| part.as_name() != Some(""))
                 .collect();
-            let is_repeated = self.roles.repeats_key;
-            parts.dedup_by(|a, b| is_repeated && a == b);
             if parts.len() > 1 { Some(Value::List(parts)) } else { parts.pop() }
         };
         let mut keys = call.rows().filter_map(|row| Some((row, of_row(row)?)));

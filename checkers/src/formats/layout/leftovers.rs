@@ -84,7 +84,7 @@ pub(super) fn settle(
         ];
         return Err(Refusal::of(table, row, words, choices));
     }
-    let unused = watch(data, calls, clock, &left);
+    let unused = watch(data, calls, clock, &left, None);
     let keys = roles
         .all(Role::Key)
         .iter()
@@ -123,11 +123,43 @@ pub(super) fn settle(
         }
         rivals.extend(Reading::offer(&column.path, readings));
     }
+    rivals.extend(as_keys(data, calls, clock, &keys));
     Ok((rivals, left.into_iter().map(|(at, _)| at).collect()))
 }
 
+/// The readings in which the key is a field that only its name has made the node, or a further
+/// part of the client.
+fn as_keys(data: &Data, calls: &Calls, clock: &Clock, keys: &[&str]) -> Vec<Rival> {
+    let (table, roles) = (data.table, data.roles);
+    let is_key = |value: &Value| value.as_name().is_some_and(unused::names_key);
+    let clients = roles.all(Role::Process).iter().copied();
+    let others = clients.clone().filter(|at| !table.columns[*at].all(is_key));
+    let client = others.min_by_key(|at| Role::Process.rank(&table.columns[*at].name));
+    let is_guessed = |at: &Col| roles.of(*at).is_some_and(|role| !table.map.names(role));
+    let fields = clients
+        .chain(roles.one(Role::Node))
+        .filter(|at| Some(*at) != client && is_guessed(at));
+    let fields = Vec::from_iter(fields.map(|at| (at, &table.columns[at])));
+    let unused = watch(data, calls, clock, &fields, client);
+    let mut rivals = Vec::new();
+    for (number, (at, column)) in fields.into_iter().enumerate() {
+        for rival in Reading::offer(&column.path, unused.as_key(number, keys)) {
+            let this = roles.entries_like(table, at);
+            rivals.push(Rival { this, ..rival });
+        }
+    }
+    rivals
+}
+
 /// Shows the records of all calls to the rule for unused fields, in the order of the file.
-fn watch(data: &Data, calls: &Calls, clock: &Clock, left: &[(Col, &Column)]) -> Unused {
+/// `client` is a field that tells the clients apart by itself.
+fn watch(
+    data: &Data,
+    calls: &Calls,
+    clock: &Clock,
+    left: &[(Col, &Column)],
+    client: Option<Col>,
+) -> Unused {
     let (table, roles) = (data.table, data.roles);
     let mut unused = Unused::default();
     if left.is_empty() {
@@ -161,8 +193,9 @@ fn watch(data: &Data, calls: &Calls, clock: &Clock, left: &[(Col, &Column)]) -> 
             .cell(table, row, Role::Value)
             .filter(|_| begins && end == End::NotYet || f == "txn");
         let mut times = [Role::Time, Role::Start, Role::End].into_iter();
+        let named = client.and_then(|at| lexicon::process(table.cell(row, at)?));
         let event = Event {
-            client: if calls.lack_clients { row as i64 } else { call.client },
+            client: named.unwrap_or(if calls.lack_clients { row as i64 } else { call.client }),
             f,
             begins,
             end,

@@ -51,8 +51,8 @@ pub(super) struct Roles {
     pub are_standard: bool,
     /// Whether the value is named as part of a request.
     value_is_asked: bool,
-    /// Whether answers repeat the key in a field of their own.
-    pub repeats_key: bool,
+    /// The fields of answers that only repeat the key.
+    pub repeated_keys: Vec<Col>,
 }
 
 impl Roles {
@@ -63,7 +63,7 @@ impl Roles {
             by_role: vec![Vec::new(); Role::all().count()],
             are_events: false,
             value_is_asked: false,
-            repeats_key: false,
+            repeated_keys: Vec::new(),
             are_standard: ["type", "process", "f"].into_iter().all(is_there),
         };
         roles.follow_map(table)?;
@@ -83,8 +83,6 @@ impl Roles {
         let is_request = |name: &str| REQUESTS.contains(&&*plain(name));
         let mut values = roles.all(Role::Value).iter();
         roles.value_is_asked = values.all(|at| is_in(at, &is_request));
-        let mut keys = roles.all(Role::Key).iter();
-        roles.repeats_key = keys.any(|at| is_in(at, &|name| Role::Result.fits(name)));
         roles.require(table)?;
         Ok(roles)
     }
@@ -432,6 +430,16 @@ impl Roles {
     fn holds_steps(&self, table: &Table) -> bool {
         let mut values = self.all(Role::Value).iter();
         values.any(|at| table.columns[*at].all(is_transaction))
+    }
+
+    /// The entries for all fields that have the role of this one.
+    pub fn entries_like(&self, table: &Table, column: Col) -> Map {
+        let mut fields = self.described(table);
+        fields.retain(|(role, _)| Some(*role) == self.of[column]);
+        Map {
+            fields,
+            ..Map::default()
+        }
     }
 
     /// The roles as a map.

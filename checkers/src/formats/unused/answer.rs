@@ -40,7 +40,7 @@ pub(super) struct Functions {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Called {
     number: usize,
-    reads: bool,
+    pub reads: bool,
 }
 
 impl Functions {

@@ -4,8 +4,8 @@ use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use super::{Event, is_sentence, is_words, names_node};
-use crate::formats::lexicon;
+use super::{Event, Unused, is_sentence, is_words, names_node};
+use crate::formats::lexicon::{self, Role};
 use crate::history::Value;
 
 /// The most different values of one field that are remembered.
@@ -14,23 +14,31 @@ const VALUES_MAX: usize = 4096;
 const CHANCE_MAX: usize = 4;
 /// At least one in this many calls has the key of an earlier one. A measurement repeats less.
 const REPEATS_ONE_IN: usize = 4;
+/// So many reads with data outweigh the name of a field, if each agrees with it as the key.
+const READS_AGAINST_NAME_MIN: usize = 8;
 
 /// What the values of one field have shown in requests.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     /// Whether a name that is usually incidental may name the object, as an array's index does.
     is_place: bool,
+    /// Whether its name says that it is something else than a key.
+    has_other_meaning: bool,
     count: usize,
     /// Each value, with the first client that had it.
     values: FxHashMap<u64, i64>,
     repeats: usize,
     /// The value in each client's last request.
     last: FxHashMap<i64, u64>,
-    /// Whether a client has changed the value from one call to the next, and how often none did.
-    has_changed: bool,
+    /// How often a client has changed the value from one call to the next, and how often none did.
+    changes: usize,
     kept: usize,
-    /// Whether the field has a name, or had a value, that no key has.
+    /// Whether the field had a value that no key has.
     is_ruled_out: bool,
+    has_other_than_keys: bool,
+    /// The first value of each function, and whether one has had another too.
+    of_functions: FxHashMap<u64, u64>,
+    varies_within_function: bool,
     has_other_than_nodes: bool,
     has_other_than_words: bool,
     has_sentences: bool,
@@ -51,40 +59,67 @@ fn is_name(value: &Value) -> bool {
         .is_some_and(|text| text.starts_with(char::is_alphabetic))
 }
 
+/// Whether a value is like `/cfg/a`, `k1` or `key-2`.
+pub(crate) fn names_key(text: &str) -> bool {
+    let word = text.trim_end_matches(|c: char| c.is_ascii_digit() || "-_:".contains(c));
+    let is_of_node = |part: &str| part.ends_with(".sock") || names_node(&Value::str(part));
+    word.len() < text.len() && Role::Key.fits(word)
+        || text.starts_with('/') && !text.split('/').any(is_of_node)
+}
+
 impl Requests {
-    pub fn named(name: &str) -> Requests {
+    pub fn named(name: &str, is_incidental: bool) -> Requests {
         const PLACES: [&str; 6] = ["index", "idx", "i", "addr", "address", "line"];
+        let is_place = PLACES.contains(&&*lexicon::plain(name));
+        // `served_by` names whoever has answered.
+        let words = lexicon::words(name);
+        let is_agent = matches!(words.as_slice(), [.., _, last] if last == "by");
         Requests {
-            is_place: PLACES.contains(&&*lexicon::plain(name)),
+            is_place,
+            has_other_meaning: is_incidental && !is_place || is_agent,
             ..Requests::default()
         }
     }
 
     /// Returns whether the event is a completion that repeats the value of its invocation.
-    pub fn see(&mut self, event: Event, value: &Value, is_incidental: bool) -> bool {
+    pub fn see(&mut self, event: Event, value: &Value) -> bool {
+        if self.has_other_meaning {
+            let is_text = is_name(value) || value.as_name().is_some_and(names_key);
+            // A request's ID fills the table without a repetition.
+            self.is_ruled_out |= !is_text || self.values.len() == VALUES_MAX && self.repeats == 0;
+            if self.is_ruled_out {
+                return false;
+            }
+        }
         let flag = lexicon::truth(value).filter(|_| matches!(value, Value::Bool(_)));
         let digest = digest(value).or(flag.map(u64::from));
-        self.is_ruled_out |= flag.is_some() || digest.is_none() || is_incidental && !self.is_place;
-        let Some(digest) = digest.filter(|_| !is_incidental || self.is_place) else {
+        self.is_ruled_out |= flag.is_some() || digest.is_none();
+        let Some(digest) = digest else {
             return false;
         };
         if !event.begins {
             let asked = self.last.get(&event.client);
             self.is_ruled_out |= digest != 0 && asked.is_some_and(|asked| *asked != digest);
-            return asked == Some(&digest);
+            return asked == Some(&digest) && !self.has_other_meaning;
         }
         self.count += 1;
+        if !self.varies_within_function {
+            let first = self.of_functions.entry(FxBuildHasher.hash_one(event.f));
+            self.varies_within_function = *first.or_insert(digest) != digest;
+        }
         if let Some(first) = self.values.get(&digest) {
             self.repeats += 1;
             self.has_shared_text |= *first != event.client && is_name(value);
         } else if self.values.len() < VALUES_MAX {
             self.values.insert(digest, event.client);
             self.has_sentences |= is_sentence(value);
+            self.has_other_than_keys =
+                self.has_other_than_keys || !value.as_name().is_some_and(names_key);
             self.has_other_than_words |= !is_words(value);
             self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
         }
         if let Some(before) = self.last.insert(event.client, digest) {
-            self.has_changed |= before != digest;
+            self.changes += usize::from(before != digest);
             self.kept += usize::from(before == digest);
         }
         false
@@ -95,22 +130,35 @@ impl Requests {
     /// A valid history stays valid under hardly any wrong key, so that check needs more evidence. A
     /// number or a numbered name is probably a node or a session if each client keeps its own, or
     /// if the calls have another key.
-    pub fn as_key(
-        &self,
-        calls: usize,
-        has_keys_in_values: bool,
-        has_key: bool,
-    ) -> impl Iterator<Item = bool> {
+    ///
+    /// A name such as `node` keeps its meaning, unless the values are spelled like keys. Other
+    /// texts under it can only lift a violation, if clients switch between them all the time.
+    pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
+        let calls = file.calls;
         let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
-        let may_excuse = self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place;
+        let are_keys =
+            !self.has_other_than_keys && (self.varies_within_function || calls <= CHANCE_MAX);
         let has_shared_words = self.has_shared_text && !self.has_other_than_words;
-        let may_accuse = self.count == calls
-            && (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
-            && !(has_key && self.has_other_than_words)
-            && (self.has_changed || self.kept <= CHANCE_MAX || has_shared_words)
-            && !self.has_sentences
-            && !self.is_place
-            && !has_keys_in_values;
+        let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys {
+            let is_switched = self.changes * REPEATS_ONE_IN >= calls && self.has_shared_text;
+            [
+                is_switched && file.reads_with_data >= READS_AGAINST_NAME_MIN,
+                false,
+            ]
+        } else {
+            let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
+                && !(has_key && self.has_other_than_words)
+                && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
+            let may_accuse = self.count == calls
+                && (are_used_as_keys || are_keys && !has_key)
+                && !self.has_sentences
+                && !self.is_place
+                && !file.has_keys_in_values;
+            [
+                self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place,
+                may_accuse,
+            ]
+        };
         let directions = [may_excuse.then_some(false), may_accuse.then_some(true)];
         directions.into_iter().flatten().filter(move |_| varies)
     }

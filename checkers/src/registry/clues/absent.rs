@@ -3,7 +3,7 @@
 use super::Clues;
 use crate::Value;
 use crate::formats::Map;
-use crate::formats::hints::ErrorText;
+use crate::formats::hints::may_be_error;
 use crate::formats::lexicon::Meaning;
 use crate::formats::map::word_of;
 use crate::registry::alternative::{Alternative, Choice};
@@ -53,13 +53,20 @@ impl Clues {
         self.has_read_nil || self.absence.is_some()
     }
 
+    /// The unknown words that reads returned, although clients write none.
+    fn strange(&self) -> impl Iterator<Item = &Value> {
+        let is_unknown = |word: &&Value| self.suspects.iter().all(|known| known.value != **word);
+        self.words_read
+            .iter()
+            .filter(|_| !self.has_written_words)
+            .filter(is_unknown)
+    }
+
     /// The words that calls returned although no client wrote them.
     fn unwritten(&self) -> impl Iterator<Item = &Value> {
         let suspects = self.suspects.iter();
         let suspects = suspects.filter(|it| it.is_returned && !it.is_written);
-        let strange = self.word_read.as_ref().filter(|_| !self.has_written_words);
-        let strange = strange.filter(|word| self.suspects.iter().all(|it| it.value != **word));
-        let words = suspects.map(|it| &it.value).chain(strange);
+        let words = suspects.map(|it| &it.value).chain(self.strange().take(1));
         words.filter(|word| !(self.has_written_booleans && matches!(word, Value::Bool(_))))
     }
 
@@ -79,6 +86,12 @@ impl Clues {
                 let other = Map::of_nil(&spelled(value));
                 understood.alternatives.push(as_nothing(value, other));
             }
+        }
+        if may_find_nothing(model) {
+            let errors = self.strange().filter(|word| may_be_error(word));
+            understood
+                .alternatives
+                .extend(Alternative::of_errors(errors, map));
         }
         // Writing such a value to one key says nothing about what an absent key reads as.
         let is_keyed_store = may_start_at_zero(model) || ["kv", "rw-range"].contains(&model.name);
@@ -106,13 +119,6 @@ impl Clues {
             _ if word.is_empty() => Meaning::Absent,
             Some(Meaning::Ok | Meaning::Invoke) => return,
             Some(meaning) => meaning,
-            None if ErrorText::of(value).lost_answer().is_some() => {
-                let question = format!("whether {value}, which no client wrote, is an error");
-                let [this, other] = ["value", "info"].map(|meaning| Choice::Map(entry(meaning)));
-                return understood
-                    .alternatives
-                    .push(Alternative::milder(question, this, other));
-            }
             None => {
                 return understood.alternatives.push(Alternative {
                     question: format!("whether {value}, which no client wrote, means \"nothing\""),

@@ -1,0 +1,127 @@
+//! A result that the model cannot give is a violation, unless it may be an error.
+
+use serde_json::{Value, json};
+
+use super::{events, expect};
+
+/// A function with its argument, and its result.
+type Call<'a> = (&'a str, &'a str, &'a str);
+
+/// An update and the read that sees it, for several models.
+const PAIRS: [[Call; 2]; 4] = [
+    [("incr", "1", "1"), ("read", "null", "1")],
+    [("add", "1", "1"), ("read", "null", "[1]")],
+    [("write", "1", "1"), ("read", "null", "1")],
+    [("enqueue", "1", "1"), ("dequeue", "null", "1")],
+];
+
+/// The histories in which another read, before or after the right one, has this result.
+fn histories([update, read]: [Call; 2], result: &str) -> [String; 2] {
+    let wrong = (read.0, read.1, result);
+    [[update, wrong, read], [update, read, wrong]]
+        .map(|calls| events(&calls.map(|(f, argument, result)| (0, f, argument, result))))
+}
+
+#[test]
+fn a_number_that_no_state_explains_is_a_violation_wherever_it_comes() {
+    let append = r#"[["append",1,1]]"#;
+    let lists = [
+        ("txn", append, append),
+        ("txn", r#"[["r",1,null]]"#, r#"[["r",1,[1]]]"#),
+    ];
+    let results = ["1.5", "true", "1180591620717411303424", "[7,8,9]"];
+    let cases = results.map(|result| (PAIRS[0], result));
+    for (pair, result) in cases.into_iter().chain([(lists, r#"[["r",1,5]]"#)]) {
+        for history in histories(pair, result) {
+            expect(&[], &history, 1, "can never return");
+        }
+    }
+}
+
+#[test]
+fn words_in_place_of_numbers_accuse_no_store_until_the_user_says_so() {
+    for pair in PAIRS {
+        for word in ["NOTLEADER", "ETIMEDOUT", "MOVED 3999 n2", "503 try again"] {
+            for history in histories(pair, &format!("{word:?}")) {
+                let [error, value] = ["info", "value"].map(|to| format!("result:{word}={to}"));
+                expect(
+                    &[],
+                    &history,
+                    2,
+                    &format!("valid with --map 'result:{word}="),
+                );
+                expect(&["--map", &error], &history, 0, "valid");
+                expect(&["--map", &value], &history, 1, "VIOLATION");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_list_or_an_object_may_be_an_error_too() {
+    for (result, entry) in [
+        (r#"["error","moved",2]"#, r#"result:["error" "moved" 2]"#),
+        (r#"{"leader":2}"#, r#"result:{"leader" 2}"#),
+    ] {
+        for history in histories(PAIRS[0], result) {
+            expect(
+                &[],
+                &history,
+                2,
+                &format!("valid with --map '{entry}=info'"),
+            );
+            expect(
+                &["--map", &format!("{entry}=value")],
+                &history,
+                1,
+                "can never return",
+            );
+        }
+    }
+}
+
+#[test]
+fn an_error_in_place_of_a_number_hides_no_other_violation() {
+    let reads =
+        [r#""NOTLEADER""#, "1", r#""MOVED n2""#, "0"].map(|result| (0, "read", "null", result));
+    let history = events(&[&[(0, "incr", "1", "1")], &reads[..]].concat());
+    expect(&[], &history, 1, "VIOLATION");
+}
+
+#[test]
+fn a_model_that_fits_few_results_accuses_no_store() {
+    let reads = ["[1]", "[1]", "1"].map(|result| (0, "read", "null", result));
+    let history = events(&[&[(0, "add", "1", "1")], &reads[..]].concat());
+    expect(
+        &["--model", "counter"],
+        &history,
+        254,
+        "expected a whole number",
+    );
+}
+
+#[test]
+fn a_response_for_another_key_is_a_violation() {
+    let history = |keys: [&str; 3]| {
+        let call = |(at, key): (usize, &str)| {
+            let call: Value = json!({
+                "client": 0, "op": "get", "key": "a", "response": {"key": key, "value": null},
+                "start": 2 * at + 2, "end": 2 * at + 3,
+            });
+            format!("{call}\n")
+        };
+        let put = r#"{"client":0,"op":"put","key":"c","value":1,"start":0,"end":1}"#;
+        format!(
+            "{put}\n{}",
+            String::from_iter(keys.into_iter().enumerate().map(call))
+        )
+    };
+    expect(&[], &history(["a", "a", "a"]), 0, "valid");
+    expect(
+        &[],
+        &history(["a", "b", "a"]),
+        1,
+        r#"can never return {"key" "b"}"#,
+    );
+    expect(&[], &history(["YQ=="; 3]), 0, "valid");
+}
