@@ -275,6 +275,24 @@ impl Check {
     /// Judges an event under its client's name, and with the steps and the mark of its invocation.
     #[inline(never)]
     fn judge_completed(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
+        let requests = self
+            .requests
+            .as_ref()
+            .filter(|_| self.rejected.are_all_judged);
+        if let Some(value) =
+            requests.and_then(|requests| requests.with_other_keys(call.process, op))
+            && let Some(finding) = self.rejected.judge(op, true)
+        {
+            self.contradiction.get_or_insert(finding);
+            return self.judge_completed(
+                call,
+                &Op {
+                    kind: OpType::Info,
+                    value,
+                    ..op.clone()
+                },
+            );
+        }
         let requests = self.requests.as_mut();
         let filled = requests.map_or(Ok(None), |requests| requests.pass(call.process, op))?;
         let op = filled.as_ref().unwrap_or(op);

@@ -10,6 +10,7 @@ mod layouts;
 mod outcomes;
 mod own_runs;
 mod readings;
+mod refusals;
 mod unused;
 mod wrapped;
 

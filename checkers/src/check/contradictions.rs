@@ -102,7 +102,11 @@ impl Rejected {
         let value = op.value.clone().unpacked();
         let is_fraction = matches!(value, Value::Float(number) if number.fract() != 0.0);
         let is_number = is_fraction || matches!(value, Value::Int(_) | Value::BigNumber(_));
-        let is_sure = has_observation && op.f != "txn" && (is_number || value == Value::Bool(true));
+        // In place of a list, -1 or 503 may be the code of an error.
+        let is_code = matches!(value, Value::Int(..0 | 400..600));
+        let is_clear =
+            if op.f == "txn" { has_read_data(&value) } else { is_data(&value) && !is_code };
+        let is_sure = has_observation && is_clear && (is_number || value == Value::Bool(true));
         // 1.0 may stand for 1, and nil for a result that was not recorded.
         let is_spelling = matches!(value, Value::Nil | Value::Float(_)) && !is_fraction;
         if op.kind != OpType::Ok || !returns || is_spelling || !(is_sure || self.are_all_judged) {
@@ -110,7 +114,6 @@ impl Rejected {
         }
         self.has_other_than_fractions |= !is_fraction;
         self.collections += u64::from(!is_number && !may_be_error(&value));
-        let is_clear = if op.f == "txn" { has_read_data(&value) } else { is_data(&value) };
         let result = result_in(op).clone().unpacked();
         if !is_clear && self.unclear.len() < Self::UNCLEAR_MAX && !self.unclear.contains(&result) {
             self.unclear.push(result);

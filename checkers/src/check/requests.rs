@@ -8,6 +8,9 @@ use crate::formats::lexicon::Meaning;
 use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 use crate::{Op, OpType, Value};
 
+/// Longer transactions are compared only in order, to keep the work linear.
+const ANY_ORDER_STEPS_MAX: usize = 1000;
+
 /// The pending transaction of each process.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
@@ -74,6 +77,33 @@ impl Requests {
         passed
     }
 
+    /// The pending request of the process, if this answer has the same steps, but for other keys.
+    pub fn with_other_keys(&self, process: i64, op: &Op) -> Option<Value> {
+        let request = self
+            .open
+            .get(&process)
+            .filter(|_| op.kind == OpType::Ok)?
+            .unpacked();
+        let answer = op.value.clone().unpacked();
+        let (asked, told) = (request.as_items()?, answer.as_items()?);
+        let part = |step: &'_ Value, at: usize| step.as_items()?.get(at).cloned();
+        let is_alike = asked.len() == told.len()
+            && asked
+                .iter()
+                .zip(told)
+                .all(|(a, b)| part(a, 0) == part(b, 0));
+        let is_missing = |step: &Value| {
+            part(step, 1).is_some_and(|key| {
+                !key.is_nil()
+                    && told
+                        .iter()
+                        .all(|other| part(other, 1).as_ref() != Some(&key))
+            })
+        };
+        (is_alike && asked.len() <= ANY_ORDER_STEPS_MAX && asked.iter().any(is_missing))
+            .then(|| request.clone())
+    }
+
     fn request(&mut self, value: &Value) -> Request {
         let is_list = |step: &MicroOp| matches!(step.value, MicroValue::List(..));
         match value {
@@ -112,8 +142,6 @@ fn answers(asked: &Value, answer: &Value) -> bool {
 
 #[cold]
 fn compare(request: &Value, op: &Op) -> Result<Option<Op>, OpError> {
-    /// Longer transactions are compared only in order, to keep the work linear.
-    const ANY_ORDER_STEPS_MAX: usize = 1000;
     let asked = request.as_items().unwrap_or_default();
     let reads = |step: &Value| {
         step.as_items()

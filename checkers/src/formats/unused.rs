@@ -263,11 +263,12 @@ impl Reading {
     pub fn offer(path: &str, readings: Vec<Reading>) -> Vec<Rival> {
         let mut options = Vec::new();
         for Reading { role, map, .. } in &readings {
-            let of_outcome = [Role::Status, Role::Error];
-            let choices = if of_outcome.contains(role) {
-                of_outcome.map(|role| Map::of_field(role, path)).into()
-            } else {
-                vec![map.clone()]
+            let choices = match role {
+                Role::Status => vec![Map::of_field(Role::Status, path)],
+                Role::Error => [Role::Status, Role::Error]
+                    .map(|role| Map::of_field(role, path))
+                    .into(),
+                _ => vec![map.clone()],
             };
             for option in choices {
                 if !options.contains(&option) {

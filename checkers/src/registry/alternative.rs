@@ -60,7 +60,13 @@ impl Alternative {
         settled: &Map,
     ) -> Option<Alternative> {
         let is_open = |result: &&Value| settled.meaning("result", &entry_for(result)).is_none();
-        let open = Vec::from_iter(results.into_iter().filter(is_open));
+        const NAMED_MAX: usize = 32;
+        let mut open: Vec<&Value> = Vec::new();
+        for result in results.into_iter().filter(is_open) {
+            if open.len() < NAMED_MAX && !open.contains(&result) {
+                open.push(result);
+            }
+        }
         let question = format!(
             "whether the result {:.80} is an error",
             open.first()?.to_string()

@@ -14,7 +14,7 @@ use crate::formats::lexicon::{Meaning, Usage, plain};
 use crate::formats::map::{result_of, word_of};
 use crate::formats::{Map, Rival, swaps};
 use crate::{Op, OpType, Value};
-use absent::may_find_nothing;
+pub(super) use absent::may_find_nothing;
 
 /// The innermost last item: the value in `[key value]`, or the new one in `[key [old new]]`.
 pub(super) fn payload(mut value: &Value) -> &Value {

@@ -146,7 +146,9 @@ fn transactions(seen: &Sample<'_>) -> Option<Detected> {
             let name = micro_op.as_items()?.first()?.as_name()?;
             names.push(name.to_owned());
         }
-        if value.as_items().is_none() && !value.is_nil() {
+        // The checker judges any other result of a transaction.
+        let is_result = op.f == "txn" && op.kind != OpType::Invoke;
+        if value.as_items().is_none() && !value.is_nil() && !is_result {
             return None;
         }
     }
@@ -290,6 +292,8 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
     let is_int = |value: &Value| matches!(value, Value::Int(_));
     let is_collection = |value: &Value| value.as_items().is_some();
     let read = || seen.returned("read");
+    let count = |is_so: fn(&Value) -> bool| read().filter(|value| is_so(value)).count();
+    let reads_totals = count(is_int) > count(is_collection);
     Some(match () {
         () if seen.functions == ["read"] => match read().next() {
             Some(Value::Map(_)) => Detected::of("bank"),
@@ -300,10 +304,10 @@ fn by_values(seen: &Sample<'_>) -> Option<Detected> {
         () if seen.fits("etcd") => Detected::of("etcd"),
         () if seen.functions == ["insert"] => Detected::of("g2"),
         () if seen.functions == ["get"] => Detected::of("kv"),
-        () if seen.fits("linearizable-set") && !read().any(is_int) && adds_answer(seen) => {
+        () if seen.fits("linearizable-set") && !reads_totals && adds_answer(seen) => {
             Detected::of("linearizable-set")
         }
-        () if seen.fits("set") => match read().any(is_int) || adds_repeat(seen) {
+        () if seen.fits("set") => match reads_totals || adds_repeat(seen) {
             false => Detected::of("set"),
             true if seen.ops.iter().any(|op| op.is_final) => Detected::noted(
                 "counter-bounds",

@@ -3,8 +3,9 @@
 
 use super::alternative::{Alternative, Choice};
 use crate::formats::Map;
-use crate::formats::hints::{ErrorText, Unclear, shows_value};
+use crate::formats::hints::{ErrorText, Unclear, may_be_error, shows_value};
 use crate::formats::lexicon::{self, Meaning, Usage};
+use crate::formats::map::result_in;
 use crate::{Op, OpType, Value};
 
 #[derive(Debug, Default)]
@@ -81,4 +82,25 @@ impl Errors {
             Choice::Map(self.of_failed_writes.entries(map, Meaning::Info)?),
         ))
     }
+}
+
+/// The objects that reads have returned, if others have returned plain values and no client has
+/// written an object. They may be errors, such as `{"NotLeader": 2}`.
+pub(super) fn odd_objects(ops: &[Op]) -> Vec<&Value> {
+    let is_object = |value: &&Value| match value {
+        Value::Map(members) => members.iter().any(|(name, _)| may_be_error(name)),
+        _ => false,
+    };
+    let is_plain = |value: &Value| value.as_int().is_some() || value.as_name().is_some();
+    let calls = ops.iter().filter(|op| op.process.client().is_some());
+    let mut arguments = calls
+        .clone()
+        .filter(|op| op.kind == OpType::Invoke)
+        .map(result_in);
+    let reads = calls.filter(|op| op.kind == OpType::Ok && Usage::of(&op.f) == Some(Usage::Reads));
+    let results = reads.map(result_in);
+    if arguments.any(|argument| is_object(&argument)) || !results.clone().any(is_plain) {
+        return Vec::new();
+    }
+    results.filter(is_object).collect()
 }

@@ -17,7 +17,7 @@ use super::echoes::Echoes;
 use super::models::{ModelKind, model_named};
 use super::order::Order;
 use super::understand::{Asked, Understood, understand};
-use super::{replaced, words};
+use super::{errors, replaced, words};
 use crate::formats::Map;
 use crate::formats::lexicon::Usage;
 use crate::formats::unused::names_key;
@@ -288,6 +288,11 @@ impl Survey {
         let is_open = |it: &Alternative| !(has_init && matches!(it.other, Choice::Init(_)));
         understood.alternatives.retain(is_open);
         self.clues.conclude(&mut understood, map, has_init);
+        let objects = errors::odd_objects(&self.sample);
+        let is_register = clues::may_find_nothing(understood.model);
+        understood
+            .alternatives
+            .extend(Alternative::of_errors(objects, map).filter(|_| is_register));
         replaced::conclude(&self.sample, &mut understood, map);
         self.echoes.conclude(&mut understood, map);
         let bystanders = words::bystanders(&self.sample, &understood.words);

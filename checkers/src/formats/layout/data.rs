@@ -344,6 +344,14 @@ impl Data<'_> {
         if self.usage(call) != Usage::Swaps || self.roles.has(Role::Version) {
             return None;
         }
+        let answers_current = || {
+            self.table
+                .map
+                .answers_current(&self.functions[call.f as usize].name)
+        };
+        if call.outcome == Meaning::Absent && answers_current() {
+            return Some(Value::Map(vec![(Value::str("current"), Value::Nil)]));
+        }
         let is_declined = call.outcome == Meaning::Ok && self.flag(call) == Some(false);
         let has_failed = matches!(call.outcome, Meaning::No | Meaning::Fail);
         let result = (is_declined || has_failed).then(|| self.telling_result(call));
@@ -377,7 +385,7 @@ impl Data<'_> {
         let (function, map) = (&self.functions[call.f as usize], &self.table.map);
         let is_said = || {
             map.meaning(&self.table.columns[column].path, &word_of(result))
-                .is_some()
+                .is_some_and(|meaning| meaning != "value")
         };
         let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
         is_zero(result) && !self.habits[call.f as usize].has_results && has_other_answer

@@ -6,12 +6,12 @@
 
 use std::collections::BTreeSet;
 
-use super::calls::Calls;
+use super::calls::{Call, Calls};
 use super::omitted::{Said, changes_store};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::hints::{ErrorText, Unclear};
-use crate::formats::lexicon::{self, Meaning, Role, plain};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::history::Value;
 
@@ -77,6 +77,51 @@ pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Sa
     let refused = of_errors(&refusals, refused, [Meaning::Info, Meaning::Fail]);
     let of_fields = answers.into_iter().map(of_field);
     failed.into_iter().chain(refused).chain(of_fields).collect()
+}
+
+/// The reading in which a flag such as `success`, which only removals have, says whether they found
+/// their key.
+pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
+    let is_of_removals = |at: &&Col| {
+        let column = &table.columns[**at];
+        let has_flag = |call: &&Call| {
+            call.answered()
+                .is_some_and(|row| table.cell(row, **at).is_some())
+        };
+        let mut having = calls.all.iter().filter(has_flag);
+        lexicon::flag(&column.name).is_some_and(|[yes, _]| yes == Meaning::Ok)
+            && having.all(|call| calls.functions.all[call.f as usize].removes())
+    };
+    let mut flags = roles
+        .all(Role::Status)
+        .iter()
+        .filter(|_| !table.map.names(Role::Status));
+    let path = &table.columns[*flags.find(is_of_removals)?].path;
+    Some(Rival {
+        question: format!("whether `{path}` says that a removal found its key"),
+        this: Map::of_field(Role::Status, path),
+        other: Map::of_field(Role::Applied, path),
+        is_stricter: true,
+    })
+}
+
+/// The reading in which a compare-and-set that has not found its key counts as a read of nil.
+pub(super) fn of_absent_keys((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
+    let absent = calls
+        .all
+        .iter()
+        .filter(|call| call.outcome == Meaning::Absent);
+    let mut functions = absent.map(|call| &calls.functions.all[call.f as usize]);
+    let f = &functions
+        .find(|function| function.usage == Usage::Swaps)?
+        .name;
+    let is_settled = roles.are_standard || table.map.is_void(f) || table.map.answers_current(f);
+    (!is_settled).then(|| Rival {
+        question: format!("whether a `{f}` that finds no key proves that the key was absent"),
+        this: Map::of_void(f),
+        other: Map::of_current(f),
+        is_stricter: true,
+    })
 }
 
 /// The words of an error that is no known refusal. The registry asks about known lost responses,

@@ -84,14 +84,15 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
         all[call.f as usize].tells_absence |= removes && call.outcome == Meaning::Absent;
     }
     for (f, habits) in (0..).zip(&mut all) {
-        // No other function has the flag, so it is more than an unused field.
+        // Only updates that may answer it have the flag, so it is more than an unused field.
+        let may_answer = |call: &Call| calls.functions.all[call.f as usize].usage == Usage::Updates;
         let is_own = |column: &Col| {
             let has_flag = |call: &&Call| {
                 call.answered()
                     .is_some_and(|row| table.cell(row, *column).is_some())
             };
-            table.columns[*column].filled > 0
-                && calls.all.iter().filter(has_flag).all(|call| call.f == f)
+            calls.all.iter().filter(has_flag).any(|call| call.f == f)
+                && calls.all.iter().filter(has_flag).all(may_answer)
         };
         if habits.flags.is_empty() && calls.functions.all[f as usize].removes() {
             let flags = roles

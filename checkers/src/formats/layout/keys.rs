@@ -2,6 +2,7 @@
 
 use super::calls::{Call, Calls};
 use super::roles::Roles;
+use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Role, is_zero};
 use crate::history::Value;
@@ -20,9 +21,9 @@ fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
 /// The fields of responses that mostly repeat the key of the request, and so add nothing to it.
 pub(super) fn repeated((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Col> {
     let is_in_answer = |at: &Col| {
-        table
-            .lineage(*at)
-            .any(|at| Role::Result.fits(&table.columns[at].name))
+        table.lineage(*at).any(|at| {
+            Role::Result.fits(&table.columns[at].name) || is_key_of_answer(&table.columns[at].name)
+        })
     };
     let (mut answered, asked): (Vec<Col>, Vec<Col>) =
         roles.all(Role::Key).iter().copied().partition(is_in_answer);

@@ -288,7 +288,7 @@ impl File<'_> {
     }
 
     /// Some calls have null where the others have an answer that is no stored value: an echo, a
-    /// flag, a status or an object without a result. Such a call may have had no response.
+    /// flag, a status, a total or an object without a result. Such a call may have had no response.
     fn without_usual_answer(&self, function: &Function, own: &[usize]) -> Option<Silence> {
         let (table, roles) = (self.table, self.roles);
         let columns = Vec::from_iter((0..table.columns.len()).map(|at| self.is_answer(at)));
@@ -330,9 +330,16 @@ impl File<'_> {
             };
             let is_apart = roles.has(Role::Result) && !answered.is_empty();
             is_apart && (self.may_lack_answers || answered.iter().any(found_nothing))
+        } else if lexicon::may_count(&function.name) {
+            // A total that is left out, and not null, is first of all zero.
+            let is_null = |call: &usize| {
+                let row = self.calls.all[*call].answered().into_iter();
+                row.flat_map(|row| table.cells(row))
+                    .any(|(at, _)| columns[at])
+            };
+            silent.iter().any(is_null) || table.map.meaning(&function.name, "").is_some()
         } else {
-            // A total that is left out is zero.
-            !lexicon::may_count(&function.name) && answered.iter().all(is_usual)
+            function.name == "txn" || answered.iter().all(is_usual)
         };
         // Go leaves out a flag that is false.
         let is_omitted = |at: &Col| {

@@ -48,9 +48,14 @@ pub(super) fn decide(
         }
     }
     omitted::settle((table, roles), calls, &mut said, guesses);
+    let fields = (table, &*roles);
     guesses
         .rivals
-        .extend(failures::rivals((table, roles), calls, &said));
+        .extend(failures::rivals(fields, calls, &said));
+    guesses.rivals.extend(failures::of_removals(fields, calls));
+    guesses
+        .rivals
+        .extend(failures::of_absent_keys(fields, calls));
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! Gives each field its role: as the map says, or else as its name and all its values suggest.
 
 mod bank;
+pub(super) mod uses;
 
 use super::refusal::{Refusal, Settled};
 use super::table::{Col, Column, Row, Table};
@@ -342,7 +343,9 @@ impl Roles {
             Some(Role::Value) if is_answer => return Some(Role::Result),
             // An answer may repeat the key. Any other of these would be news.
             Some(Role::Old | Role::New | Role::Process) if is_answer => return None,
+            Some(role @ (Role::Old | Role::New)) => return uses::of_pair(table, self, at, role),
             Some(role) => return Some(role),
+            None if uses::is_key_of_answer(name) => return Some(Role::Key),
             None => {}
         }
         match fitting(&[

@@ -116,20 +116,25 @@ impl Data<'_> {
     }
 }
 
-/// The readings in which the functions that leave out a total answer none.
+/// The readings in which the functions that leave out a total answer none, or had no response.
 fn rivals_of_totals(data: &Data, calls: &Calls) -> Vec<Rival> {
     if data.table.map.omits_zero(Role::Result) {
         return Vec::new();
     }
     let lacking = calls.all.iter().filter(|call| data.lacks_total(call));
     let names = lacking.map(|call| data.functions[call.f as usize].name_in_map());
-    let rival = |f: &str| Rival {
-        question: format!("whether a total that `{f}` leaves out is zero"),
-        this: entry(Role::Result, ZERO),
-        other: Map::of_void(f),
-        is_stricter: false,
+    let rivals = |f: &str| {
+        [Map::of_void(f), Map::of_word(f, "", Meaning::Info.name())].map(|other| Rival {
+            question: format!("whether a total that `{f}` leaves out is zero"),
+            this: entry(Role::Result, ZERO),
+            other,
+            is_stricter: false,
+        })
     };
-    BTreeSet::from_iter(names).into_iter().map(rival).collect()
+    BTreeSet::from_iter(names)
+        .into_iter()
+        .flat_map(rivals)
+        .collect()
 }
 
 impl Zeros {

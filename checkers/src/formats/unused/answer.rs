@@ -148,6 +148,7 @@ impl Answers {
     /// The readings in which the field says whether a read found its key, whether an update took
     /// place, or what else an update returned.
     pub fn as_result(&self, path: &str, functions: &Functions) -> Vec<Reading> {
+        const RESULT: (&str, Role) = ("the result", Role::Result);
         let reads = functions.those(|_, function| function.usage == Usage::Reads);
         let having = functions.those(|number, _| self.counts[number] > 0);
         let is_false = |word: &&Word| lexicon::truth(&word.value) == Some(false);
@@ -166,9 +167,18 @@ impl Answers {
         } else if self.is_flag() {
             ("the flag for an update that took place", Role::Applied)
         } else {
-            ("the result", Role::Result)
+            RESULT
         };
-        Reading::both_ways(what, role, Map::of_field(role, path)).into()
+        // A counter's first totals look like flags.
+        let counters = functions.those(|_, function| lexicon::may_count(&function.name));
+        let are_numbers = self
+            .of_successes()
+            .all(|word| word.value.as_int().is_some());
+        let total =
+            (role == Role::Applied && are_numbers && having & counters != 0).then_some(RESULT);
+        let uses = [(what, role)].into_iter().chain(total);
+        uses.flat_map(|(what, role)| Reading::both_ways(what, role, Map::of_field(role, path)))
+            .collect()
     }
 
     fn has_http_codes(&self) -> bool {
@@ -200,6 +210,48 @@ impl Answers {
         functions: &Functions,
         is_incidental: bool,
     ) -> Vec<Reading> {
+        let fits = |successes: &[&Word]| !is_incidental && self.could_fail(successes, functions);
+        let usual = self.outcomes(path, is_incidental, &fits);
+        if !usual.is_empty() {
+            return usual;
+        }
+        // A refusal may be a flag such as `wrong_leader`, or only the name of the leader. Such
+        // fields are often harmless too, so they cannot withhold `valid`.
+        let names_trouble = lexicon::is_trouble(path);
+        let is_hint = |word: &Word| names_trouble || names_node(&word.value);
+        let refuses = |successes: &[&Word]| {
+            let succeeding = self.succeeding(successes, functions);
+            let is_other = |word: &&Word| successes.iter().all(|known| known.value != word.value);
+            let are_blank = successes
+                .iter()
+                .all(|word| lexicon::is_no_error(&word.value));
+            let mut others = self.of_successes().filter(is_other);
+            self.words
+                .iter()
+                .all(|word| matches!(word.value, Value::Bool(_)))
+                && self.could_fail(successes, functions)
+                || are_blank && others.any(|word| is_hint(word) && word.functions & succeeding != 0)
+        };
+        let mut refusals = self.outcomes(path, false, &refuses);
+        refusals.retain(|reading| !reading.is_stricter);
+        refusals
+    }
+
+    /// The functions of the calls that have one of these words, or lack the field.
+    fn succeeding(&self, successes: &[&Word], functions: &Functions) -> Mask {
+        let lacking = self.lacking(functions);
+        successes
+            .iter()
+            .fold(lacking, |all, word| all | word.functions)
+    }
+
+    /// The readings for each choice of words for success, if it `fits` or another word is trouble.
+    fn outcomes(
+        &self,
+        path: &str,
+        is_incidental: bool,
+        fits: &dyn Fn(&[&Word]) -> bool,
+    ) -> Vec<Reading> {
         let is_failure = |word: &&Word| {
             let may_matter = word.count > 0 || !is_incidental && !is_refusal(&word.value);
             let is_cleared = word.is_beside_data && !self.has_name_of_error;
@@ -216,10 +268,9 @@ impl Answers {
             let others = self.of_successes().filter(|word| !is_failure(word));
             choices.extend(others.map(|word| vec![word]));
         }
-        let fits = |successes: &Vec<&Word>| {
-            has_failures || !is_incidental && self.could_fail(successes, functions)
-        };
-        let choices = choices.into_iter().filter(fits);
+        let choices = choices
+            .into_iter()
+            .filter(|successes| has_failures || fits(successes));
         choices
             .flat_map(|successes| readings(path, &successes))
             .collect()
@@ -228,9 +279,7 @@ impl Answers {
     /// Whether some word could mean a failure, if `successes` and a missing field mean none.
     fn could_fail(&self, successes: &[&Word], functions: &Functions) -> bool {
         let lacking = self.lacking(functions);
-        let succeeding = successes
-            .iter()
-            .fold(lacking, |all, word| all | word.functions);
+        let succeeding = self.succeeding(successes, functions);
         let is_code = |value: &Value| value.as_int().is_some_and(|code| matches!(code, 0 | 200));
         let is_small = |value: &Value| {
             value
@@ -250,9 +299,9 @@ impl Answers {
                 value => is_words(value) && (is_apart || is_rare),
             }
         };
-        // A flag that only such functions always have is their result.
-        let may_decline = |usage| matches!(usage, Usage::Updates | Usage::Swaps | Usage::Tries);
-        let declining = functions.those(|_, function| may_decline(function.usage));
+        // A flag that only plain updates always have is their result. That of a conditional call
+        // may just as well say that it was refused.
+        let declining = functions.those(|_, function| function.usage == Usage::Updates);
         let having = functions.those(|number, _| self.counts[number] > 0);
         let is_result = self.is_flag() && having & (lacking | !declining) == 0;
         let successes_max = if self.has_unstated_outcomes { STATUSES_MAX } else { 1 };

@@ -10,6 +10,8 @@ use crate::history::Value;
 
 /// The most different values of one field that are remembered.
 const VALUES_MAX: usize = 4096;
+/// The same for a field whose name has another meaning, unless its values are spelled like keys.
+const NAMED_VALUES_MAX: usize = 64;
 /// In up to this many calls, it may be chance that no key repeats, or that no client changes it.
 const CHANCE_MAX: usize = 4;
 /// At least one in this many calls has the key of an earlier one. A measurement repeats less.
@@ -84,9 +86,12 @@ impl Requests {
     /// Returns whether the event is a completion that repeats the value of its invocation.
     pub fn see(&mut self, event: Event, value: &Value) -> bool {
         if self.has_other_meaning {
-            let is_text = is_name(value) || value.as_name().is_some_and(names_key);
-            // A request's ID fills the table without a repetition.
-            self.is_ruled_out |= !is_text || self.values.len() == VALUES_MAX && self.repeats == 0;
+            let may_be_key = is_name(value)
+                || value.as_int().is_some()
+                || value.as_name().is_some_and(names_key);
+            // Measurements and the IDs of requests have many values, with few repetitions.
+            let is_spread = self.values.len() > NAMED_VALUES_MAX && self.has_other_than_keys;
+            self.is_ruled_out |= !may_be_key || is_spread;
             if self.is_ruled_out {
                 return false;
             }
@@ -116,7 +121,8 @@ impl Requests {
             self.has_other_than_keys =
                 self.has_other_than_keys || !value.as_name().is_some_and(names_key);
             self.has_other_than_words |= !is_words(value);
-            self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
+            self.has_other_than_nodes =
+                self.has_other_than_nodes || !names_node(value) && value.as_name() != Some("");
         }
         if let Some(before) = self.last.insert(event.client, digest) {
             self.changes += usize::from(before != digest);
@@ -132,7 +138,7 @@ impl Requests {
     /// if the calls have another key.
     ///
     /// A name such as `node` keeps its meaning, unless the values are spelled like keys. Other
-    /// texts under it can only lift a violation, if clients switch between them all the time.
+    /// values under it can only lift a violation, if clients switch between them all the time.
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let calls = file.calls;
         let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
@@ -140,7 +146,8 @@ impl Requests {
             !self.has_other_than_keys && (self.varies_within_function || calls <= CHANCE_MAX);
         let has_shared_words = self.has_shared_text && !self.has_other_than_words;
         let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys {
-            let is_switched = self.changes * REPEATS_ONE_IN >= calls && self.has_shared_text;
+            let is_switched =
+                self.changes * REPEATS_ONE_IN >= calls && self.repeats * REPEATS_ONE_IN >= calls;
             [
                 is_switched && file.reads_with_data >= READS_AGAINST_NAME_MIN,
                 false,

@@ -15,7 +15,7 @@ use crate::registry::understand::Understood;
 const ZERO: Value = Value::Int(0);
 
 /// Whether the model's reads and removals answer nil when there is nothing.
-pub(super) fn may_find_nothing(model: &ModelKind) -> bool {
+pub(in crate::registry) fn may_find_nothing(model: &ModelKind) -> bool {
     model.judged == Judged::Registers || model.name == "kv" || is_container(model)
 }
 
