@@ -1,5 +1,6 @@
 //! Finds where two responses to one request differ.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -33,6 +34,7 @@ struct Differ<'a> {
     declared: Vec<&'a Ignore>,
     name: &'a str,
     scope: Scope,
+    has_ignored_order: Cell<bool>,
 }
 
 /// Whether two nodes' dumps are the same, apart from the declared differences.
@@ -78,6 +80,22 @@ impl Difference<'_> {
                     || self.have_own_words(group).contains(&true)
             }
         }
+    }
+
+    /// Whether two texts have different items at one of these places, which the group has written.
+    fn has_other_item(&self, group: &Group, places: &[usize]) -> bool {
+        let [Some(Json::String(one)), Some(Json::String(other))] = self.sides else {
+            return false;
+        };
+        let differs = |place: &usize| match [one, other]
+            .map(|text| texts::items(text).get(*place).copied())
+        {
+            [Some(one), Some(other)] => {
+                one != other && group.has_sent(one) && group.has_sent(other)
+            }
+            _ => false,
+        };
+        self.kind == Kind::Value && places.iter().any(differs)
     }
 
     /// For each side, whether its texts contain a written word more often than those of the other.
@@ -173,10 +191,17 @@ impl<'a> Differ<'a> {
             group,
             name,
             scope,
+            has_ignored_order: Cell::new(false),
         }
     }
 
-    fn all<'v>(&self, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
+    fn all<'v>(mut self, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
+        let found = self.at("", one, other);
+        if found.is_empty() || !self.has_ignored_order.get() || self.scope == Scope::Instances {
+            return found;
+        }
+        // What varies between instances may follow from the order, as a checksum does.
+        self.scope = Scope::Instances;
         self.at("", one, other)
     }
 
@@ -199,10 +224,23 @@ impl<'a> Differ<'a> {
     /// What was learned never covers a word that the group has written. A refusal is the
     /// exception, since it is learned only where no data is at stake.
     fn counts(&self, found: &Difference<'_>) -> bool {
-        !self.varies(&found.path, found.kind)
-            || !self.ignored.is_choice(self.name)
-                && !found.sides.into_iter().flatten().any(is_refusal)
-                && found.has_word_of(self.group)
+        // Texts that vary anyway may have the same parts by chance.
+        let is_chance = found.kind == Kind::Order
+            && found
+                .sides
+                .into_iter()
+                .flatten()
+                .all(|side| side.is_string() && !self.group.has_word_within(side))
+            && self.varies(&found.path, Kind::Value);
+        if !self.varies(&found.path, found.kind) {
+            return !is_chance;
+        }
+        self.has_ignored_order
+            .set(self.has_ignored_order.get() || found.kind == Kind::Order);
+        let places = self.ignored.written_items(self.name, &found.path);
+        !self.ignored.is_choice(self.name)
+            && !found.sides.into_iter().flatten().any(is_refusal)
+            && (found.has_word_of(self.group) || found.has_other_item(self.group, places))
     }
 
     fn at<'v>(&self, path: &str, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
@@ -265,6 +303,20 @@ impl<'a> Differ<'a> {
         other: &'v Map<String, Json>,
     ) -> Vec<Difference<'v>> {
         let (mut found, mut unpaired) = (Vec::new(), Vec::new());
+        // Both may have one of the ids, but for different things.
+        if one.len() == other.len()
+            && one.keys().any(|name| !other.contains_key(name))
+            && self.varies(path, Kind::Names)
+        {
+            let below = format!("{path}/*");
+            let [a, b] = [one, other].map(|fields| self.sorted(&below, fields.values()));
+            let is_written = |name: &String| self.group.has_written_word(name);
+            if self.of_pairs(&below, a, b).is_empty()
+                && !one.keys().chain(other.keys()).any(is_written)
+            {
+                return found;
+            }
+        }
         for name in one
             .keys()
             .chain(other.keys().filter(|it| !one.contains_key(*it)))
@@ -341,7 +393,7 @@ impl<'a> Differ<'a> {
                 words.join(",")
             }
             Json::String(text) if sorts_all || self.varies(path, Kind::Order) => {
-                Json::from(texts::sorted_items(text).join(",")).to_string()
+                Json::from(texts::without_order(text)).to_string()
             }
             Json::Number(number) => number.to_string().trim_end_matches(".0").to_owned(),
             _ => value.to_string(),

@@ -9,6 +9,7 @@ use serde_json::Value as Json;
 
 use super::recorded::{Group, Recorded};
 use super::responses::Reads;
+use super::texts;
 use super::written::{LIFETIME_MIN, is_word, number, text_of};
 
 /// The fields of a request are judged by about this many of its responses.
@@ -27,6 +28,8 @@ const CONSTANT_SAMPLES_MIN: usize = 8;
 pub(super) struct Field<'a> {
     /// Each value, and whether its group has written it.
     values: Vec<(&'a Json, bool)>,
+    /// For each place in a text of several items, the item and whether its group has written it.
+    items: Vec<Vec<(&'a str, bool)>>,
     /// The store's value and that of the first reference instance.
     pairs: Vec<[&'a Json; 2]>,
     /// The number of values that a request has given to a field of this name.
@@ -82,6 +85,17 @@ impl Field<'_> {
         is_given
             || 100 * texts.len() >= WRITTEN_PERCENT_MIN * self.values.len()
                 && (distinct.len() >= DISTINCT_VALUES_MIN || texts.iter().any(|text| is_word(text)))
+    }
+
+    /// The places in its texts that usually hold written values, as the first in `418 (2 ms)` does.
+    pub fn written_items(&self) -> Vec<usize> {
+        let is_written = |place: &usize| {
+            let all = &self.items[*place];
+            let written = all.iter().filter(|(_, is_written)| *is_written);
+            100 * written.clone().count() >= WRITTEN_PERCENT_MIN * all.len()
+                && BTreeSet::from_iter(written).len() >= DISTINCT_VALUES_MIN
+        };
+        (0..self.items.len()).filter(is_written).collect()
     }
 
     /// Whether it has one value for all groups, as a boot id has.
@@ -198,10 +212,19 @@ impl<'a> Fields<'a> {
             _ => {
                 self.add_list(path, group.words_written_at(own));
                 let field = self.0.entry(path.to_owned()).or_default();
-                let items = group.has_written_items(own).into_iter();
+                let written = group.has_written_items(own);
                 field
                     .values
-                    .extend(items.map(|is_written| (own, is_written)));
+                    .extend(written.iter().map(|is_written| (own, *is_written)));
+                if written.len() > 1 {
+                    field
+                        .items
+                        .resize_with(written.len().max(field.items.len()), Vec::new);
+                    let items = texts::items(own.as_str().unwrap_or_default()).into_iter();
+                    for (place, item) in field.items.iter_mut().zip(items.zip(written)) {
+                        place.push(item);
+                    }
+                }
                 let name = path.rsplit('/').next().unwrap_or_default();
                 field.given += usize::from(!name.is_empty() && group.has_given(name, own));
                 // Zero and negative numbers often stand for "none", on which any two stores agree.

@@ -1,6 +1,6 @@
 //! The differences that do not count, whether they were declared or learned.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -54,6 +54,8 @@ pub(super) struct Ignored<'a> {
     learned: BTreeSet<(&'a str, String, Kind, Scope)>,
     /// The names of the operations that pick among written values at random.
     choices: BTreeSet<&'a str>,
+    /// By name and path, the places in a varying text whose items are written values.
+    written_items: BTreeMap<&'a str, BTreeMap<String, Vec<usize>>>,
 }
 
 pub(super) fn matches(pattern: &str, text: &str) -> bool {
@@ -120,6 +122,21 @@ impl<'a> Ignored<'a> {
     pub fn learn_choice(&mut self, name: &'a str) {
         self.choices.insert(name);
         self.learn(name, String::new(), Kind::Value, Scope::Instances);
+    }
+
+    pub fn keep_items(&mut self, name: &'a str, path: &str, places: Vec<usize>) {
+        self.written_items
+            .entry(name)
+            .or_default()
+            .insert(path.to_owned(), places);
+    }
+
+    pub fn written_items(&self, name: &str, path: &str) -> &[usize] {
+        let places = self
+            .written_items
+            .get(name)
+            .and_then(|paths| paths.get(path));
+        places.map_or(&[], Vec::as_slice)
     }
 
     pub fn is_choice(&self, name: &str) -> bool {

@@ -30,6 +30,8 @@ enum Trait {
     Joined,
     /// Each row is a text that also holds an id.
     Lines,
+    /// The rows are a map from ids, which all groups draw from one counter.
+    ById,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -148,6 +150,10 @@ impl Model {
                 (Trait::Joined, Some(Json::Array(rows))) if !rows[0].is_array() => {
                     let texts = Vec::from_iter(rows.iter().filter_map(written::text_of));
                     document["rows"] = texts.join(",").into();
+                }
+                (Trait::ById, Some(Json::Array(rows))) if matches!(self.data, Data::Words) => {
+                    let ids = (3 * group + process..).map(|id| (1000 + id).to_string());
+                    document["rows"] = Json::from_iter(ids.zip(rows.clone()));
                 }
                 (Trait::Orders, Some(Json::Array(rows))) => {
                     for last in 1..rows.len() {
@@ -270,10 +276,11 @@ fn model(bugs: &'static [Option<Bug>]) -> impl Strategy<Value = Model> {
             BootId,
             Columns,
             Lines,
+            ById,
             Orders,
             Joined,
         ][..],
-        0..=11,
+        0..=12,
     );
     let data = select(&[Data::Words, Data::Numbers, Data::Sums][..]);
     (any::<u64>(), traits, data, select(bugs)).prop_map(|(seed, traits, data, bug)| Model {

@@ -96,6 +96,14 @@ impl<'a> Noise<'a> {
                 .iter()
                 .any(|word| difference.path.contains(word));
         let path = match (difference.missing, difference.sides) {
+            // In another group, the same id may well name written data.
+            (Some(id), _)
+                if difference.kind == Kind::Names
+                    && id.contains(char::is_numeric)
+                    && !group.has_sent(id) =>
+            {
+                return false;
+            }
             (Some(field), _) => format!("{}/{field}", difference.path),
             (_, [Some(one), Some(other)]) if may_be_time && group.counts_down([one, other]) => {
                 return false;
@@ -139,6 +147,9 @@ impl<'a> Noise<'a> {
                     .fields(name)
                     .get(&difference.path)
                     .is_some_and(Field::is_constant);
+            let field = self.fields(name).get(&difference.path);
+            let places = field.map(Field::written_items).unwrap_or_default();
+            self.ignored.keep_items(name, &difference.path, places);
             let scope = if is_constant { Scope::OneNode } else { scope };
             self.ignored
                 .learn(name, difference.path, difference.kind, scope);

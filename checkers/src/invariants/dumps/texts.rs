@@ -4,10 +4,13 @@ const SEPARATORS: &str = ",;|&{}[]()\"'";
 /// What follows a name, as in `members=a,b`.
 const SIGNS: [char; 2] = ['=', ':'];
 
-/// Binary data has no items, since any of its bytes may look like a separator.
+/// Binary data has no parts, since any of its bytes may look like a separator.
+fn is_binary(text: &str) -> bool {
+    text.contains(|c: char| c.is_control() && !c.is_whitespace() || c == '\u{fffd}')
+}
+
 pub(super) fn items(text: &str) -> Vec<&str> {
-    let is_binary = |c: char| c.is_control() && !c.is_whitespace() || c == '\u{fffd}';
-    if text.contains(is_binary) {
+    if is_binary(text) {
         return vec![text];
     }
     let pieces = text.split(|c: char| c.is_whitespace() || SEPARATORS.contains(c));
@@ -22,22 +25,43 @@ pub(super) fn items(text: &str) -> Vec<&str> {
     items
 }
 
-pub(super) fn sorted_items(text: &str) -> Vec<&str> {
-    let mut items = items(text);
-    items.sort_unstable();
-    items
+/// The runs of letters and digits.
+fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    let is_whole = is_binary(text);
+    text.split(move |c: char| !is_whole && !c.is_alphanumeric())
+        .filter(|token| !token.is_empty())
 }
 
+fn sorted<'t>(parts: impl IntoIterator<Item = &'t str>) -> Vec<&'t str> {
+    let mut parts = Vec::from_iter(parts);
+    parts.sort_unstable();
+    parts
+}
+
+/// The same for two texts that [`differ_only_in_order`].
+pub(super) fn without_order(text: &str) -> String {
+    sorted(tokens(text)).join(",")
+}
+
+/// Words may change places whatever is between them, as in `a/b` or `<i>a</i><i>b</i>`.
 pub(super) fn differ_only_in_order(one: &str, other: &str) -> bool {
+    let names = |text| tokens(text).filter(|token| token.starts_with(char::is_alphabetic));
     one.len() == other.len()
-        && items(one) != items(other)
-        && sorted_items(one) == sorted_items(other)
+        && sorted(tokens(one)) == sorted(tokens(other))
+        && (names(one).ne(names(other))
+            || items(one) != items(other) && sorted(items(one)) == sorted(items(other)))
 }
 
-/// The names and values within the items that begin with a letter, unlike the parts of a date.
+/// The names and values within a text that begin with a letter, unlike the parts of a date. The
+/// hexadecimal parts of an id are too short to count by themselves.
 pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     let parts = items(text).into_iter().flat_map(|item| item.split(SIGNS));
-    parts.filter(|part| part.starts_with(char::is_alphabetic))
+    let with_tokens = parts.flat_map(|part| {
+        let is_word =
+            move |token: &&str| *token != part && !token.chars().all(|c| c.is_ascii_hexdigit());
+        tokens(part).filter(is_word).chain([part])
+    });
+    with_tokens.filter(|part| part.starts_with(char::is_alphabetic))
 }
 
 #[cfg(test)]
@@ -45,10 +69,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_whole_items_change_their_order() {
+    fn only_whole_items_or_words_change_their_order() {
         for (one, other) in [
             ("a,b", "b,a"),
-            ("OK a b", "OK b a"),
+            ("OK 1 2", "OK 2 1"),
+            ("2 tags: a, b.", "2 tags: b, a."),
+            ("<i>a</i><i>b</i>", "<i>b</i><i>a</i>"),
             ("{'a', 'bc'}", "{'bc', 'a'}"),
             ("user:1\nuser:2\n", "user:2\nuser:1\n"),
             ("members=a:1,b:2", "members=b:2,a:1"),

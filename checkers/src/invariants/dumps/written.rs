@@ -48,7 +48,7 @@ pub(super) fn number(value: &Json) -> Option<f64> {
 
 impl Group {
     /// Whether a request has had this text before any response, as an id from the store has not.
-    fn has_sent(&self, text: &str) -> bool {
+    pub fn has_sent(&self, text: &str) -> bool {
         let mut operations = self.operations.iter();
         let Some(first) =
             operations.position(|operation| positions(&operation.text, text).next().is_some())
@@ -143,10 +143,24 @@ impl Group {
         }
     }
 
+    pub fn has_word_within(&self, value: &Json) -> bool {
+        self.words_in(value)
+            .iter()
+            .any(|word| self.has_written_word(word))
+    }
+
     /// Where the group has first written each of several words in a text.
     pub fn words_written_at(&self, text: &Json) -> Vec<(usize, usize)> {
-        let words = self.words_in(text);
-        let first = words.iter().take(ITEMS_MAX).filter(|_| words.len() > 1);
+        let mut words = self.words_in(text);
+        // The name of an operation may be a label in front of them.
+        words.truncate(ITEMS_MAX);
+        let names = self.operations.iter().map(|operation| &operation.name);
+        words.retain(|word| {
+            names
+                .clone()
+                .all(|name| positions(name, word).next().is_none())
+        });
+        let first = words.iter().filter(|_| words.len() > 1);
         first
             .filter_map(|word| self.written_at(&(*word).into()))
             .collect()

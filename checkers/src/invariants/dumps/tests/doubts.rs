@@ -173,3 +173,66 @@ fn a_time_among_the_columns_of_a_row_is_noise() {
     let later = json!({ "row": [123, 223, 5001] });
     assert_eq!(verdict_with(|_| "PUT".to_owned(), row, later), "valid");
 }
+
+#[test]
+fn written_data_within_a_varying_text_is_no_noise() {
+    // The first instance has other timings and suffixes, and the last request gets `last`.
+    let verdict = |text: fn(usize, usize) -> String, last: usize| {
+        let states =
+            |salt: usize| Vec::from_iter((0..24).map(|at| json!({ "doc": text(at, salt + at) })));
+        let mut own = states(100);
+        own[23] = json!({ "doc": text(last, 7) });
+        let mut history = History::new(Json::Null, json!([]));
+        for (at, state) in own.iter().enumerate() {
+            let request = json!(format!("PUT {} word{at}", 400 + at));
+            history.call("n1", "PUT", request, (OpType::Ok, json!([state])));
+        }
+        history
+            .dump(json!(1))
+            .instances(1, &states(200), &[(24, json!(1))]);
+        history
+            .instances(12, &states(300), &[(24, json!(1))])
+            .verdict()
+    };
+    let texts: [fn(usize, usize) -> String; 2] = [
+        |at, salt| format!("{} (0.{salt} ms)", 400 + at),
+        |at, salt| format!("word{at}-q{salt}"),
+    ];
+    for text in texts {
+        assert_eq!([23, 5].map(|last| verdict(text, last)), ["valid", DIFFERS]);
+    }
+}
+
+#[test]
+fn what_follows_from_ids_or_from_an_ignored_order_is_noise() {
+    let verdict = |[own, later, first, other]: [Json; 4]| {
+        let mut history = History::new(Json::Null, json!([]));
+        history.call(
+            "n1",
+            "PUT",
+            json!("PUT one two"),
+            (OpType::Ok, json!(["OK"])),
+        );
+        history
+            .dump(own)
+            .dump(later)
+            .instances(1, &[json!("OK")], &[(1, first)]);
+        history
+            .instances(12, &[json!("OK")], &[(1, other)])
+            .verdict()
+    };
+    let by_id = |id: usize, last| json!({ id.to_string(): "one", (id + 1).to_string(): last });
+    assert_eq!(verdict([1, 1, 2, 7].map(|id| by_id(id, "two"))), "valid");
+    let changed = [(1, "one"), (1, "one"), (2, "two"), (7, "two")];
+    assert_eq!(verdict(changed.map(|(id, last)| by_id(id, last))), DIFFERS);
+    let listed = |all: [&str; 2], etag: i64| json!({ "all": all, "etag": etag });
+    let [ab, ba] = [listed(["one", "two"], 71), listed(["two", "one"], 93)];
+    assert_eq!(
+        verdict([ab.clone(), ba.clone(), ab.clone(), ba.clone()]),
+        "valid"
+    );
+    assert_eq!(
+        verdict([ab.clone(), listed(["one", "two"], 5), ab, ba]),
+        CHANGED
+    );
+}
