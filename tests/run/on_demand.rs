@@ -100,6 +100,23 @@ def test_second(request):
     let both = "pytest -p no:faultbench test_a.py::test_first &
         pytest -p no:faultbench test_a.py::test_second; wait $!";
     expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
+
+    let with_fixture = format!(
+        "{tests}
+@pytest.fixture(scope='module')
+def seeded():
+    assert not os.path.exists('paused')
+def test_third(seeded, cluster): pass"
+    );
+    fs::write(
+        lab.path("test_a.py"),
+        with_fixture.replace("sleep(0.5)", "sleep(2)"),
+    )
+    .unwrap();
+    let both = "pytest -p no:faultbench test_a.py::test_first &
+        until [ -e paused ]; do sleep 0.05; done
+        pytest -p no:faultbench test_a.py::test_third; wait $!";
+    expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
     Ok(())
 }
 

@@ -198,7 +198,8 @@ impl Layout {
         for column in ignored {
             layout.roles.give(column, Role::Ignore);
         }
-        guesses.rivals.extend(rivals);
+        // An unused field may be what answers the other questions.
+        guesses.rivals.splice(0..0, rivals);
         guesses.rivals.extend(layout.data().rivals());
         guesses
             .rivals

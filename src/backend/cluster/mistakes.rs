@@ -17,7 +17,9 @@ const UNFINISHED: &str = "did not get through its tests";
 /// A wrapper such as `make` adds a line to the last words of a tool.
 const LAST_LINES: usize = 3;
 /// What a tool says in its last lines if it has not got as far as a test.
-const LAST_WORDS: [(&str, &str); 14] = [
+const LAST_WORDS: [(&str, &str); 17] = [
+    ("For more information, try '--help'.", USAGE),
+    (": error: unrecognized arguments: ", USAGE),
     (": Syntax error: ", BROKEN),
     (": syntax error near unexpected token ", BROKEN),
     (": syntax error: unexpected end of file", BROKEN),
@@ -32,6 +34,7 @@ const LAST_WORDS: [(&str, &str); 14] = [
     (" [build failed]", NOT_LOADED),
     (" [setup failed]", NOT_LOADED),
     ("NO TESTS RAN", NO_TESTS),
+    ("No such file or directory", NO_FILE),
 ];
 
 /// pytest exits with 1 if a test has failed, and with these codes for other reasons.
@@ -49,7 +52,11 @@ const PYTEST_WORDS: [(&str, &str); 8] = [
 ];
 
 /// How pytest's summary begins the reason of a failure that no store can cause.
-const OWN_ERRORS: [&str; 6] = [
+const OWN_ERRORS: [&str; 10] = [
+    "FileNotFoundError",
+    "PermissionError",
+    "AttributeError: 'Cluster' object",
+    "AttributeError: module",
     "ModuleNotFoundError",
     "ImportError",
     "NameError",
@@ -58,15 +65,12 @@ const OWN_ERRORS: [&str; 6] = [
     "Failed: async def functions",
 ];
 /// How a shell ends its message about a file or a program that a script names.
-const SHELL_ERRORS: [&str; 5] = [
-    ": No such file or directory",
+const SHELL_ERRORS: [&str; 4] = [
     ": No such file",
     ": not found",
     ": command not found",
     ": Permission denied",
 ];
-/// The errors with which Python's `subprocess` fails to start a program.
-const START_ERRORS: [&str; 2] = ["FileNotFoundError", "PermissionError"];
 /// pytest cuts a reason off at the end of the line. These are the least characters that tell one.
 const REASON_CHARS_MIN: usize = 10;
 /// A shorter line of its summary has room for a reason. Only a missing fixture then gives none.
@@ -99,7 +103,7 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
     let is_named = |word: &String| {
         is_pytest(word) || lines.is_empty() && word.split_whitespace().any(is_pytest)
     };
-    if NOT_EXECUTED.contains(&code) || has_not_started_program(&lines) {
+    if NOT_EXECUTED.contains(&code) {
         Some(NO_PROGRAM)
     } else if last.iter().any(|line| is_shell_error(line)) {
         Some(NO_FILE)
@@ -142,9 +146,13 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
         _ if line.starts_with("ERROR: ") => line.contains("unittest.loader._FailedTest"),
         Some((_, reason)) => {
             let shown = reason.trim_end_matches('.');
+            // The kind alone does not tell an error that the table knows by its message.
             let begins = |error: &&str| {
-                shown.starts_with(error)
-                    || shown.len() >= REASON_CHARS_MIN && error.starts_with(shown)
+                let least = error
+                    .find(": ")
+                    .map_or(0, |at| at + 4)
+                    .max(REASON_CHARS_MIN);
+                shown.starts_with(error) || shown.len() >= least && error.starts_with(shown)
             };
             OWN_ERRORS.iter().any(begins)
         }
@@ -164,7 +172,9 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
     // A long name leaves no room for the reason, but each traceback ends with its place and kind.
     let raised = Vec::from_iter(lines.iter().filter_map(|line| raised_at(line)));
     let is_own_kind = |(file, kind): &(&str, &str)| {
-        OWN_ERRORS.contains(kind) || file.ends_with("subprocess.py") && START_ERRORS.contains(kind)
+        let lacks_variable =
+            *kind == "KeyError" && (*file == "<frozen os>" || file.ends_with("/os.py"));
+        OWN_ERRORS.contains(kind) || lacks_variable
     };
     let are_own_kinds = raised.len() >= listed.len() && raised.iter().all(is_own_kind);
     is_whole && !listed.is_empty() && (are_own_kinds || listed.into_iter().all(is_own))
@@ -186,15 +196,6 @@ fn is_shell_error(line: &str) -> bool {
     let parts = Vec::from_iter(line.split(": "));
     matches!(parts[..], [_, place, _, _, ..] if is_number(place.trim_start_matches("line ")))
         && SHELL_ERRORS.iter().any(|end| line.ends_with(end))
-}
-
-/// Whether the output ends with the traceback of a program that Python could not start.
-fn has_not_started_program(lines: &[&str]) -> bool {
-    let [.., place, _, error] = lines else {
-        return false;
-    };
-    place.ends_with(", in _execute_child")
-        && START_ERRORS.iter().any(|kind| error.starts_with(kind))
 }
 
 /// Such a line outweighs any mistake. A fixture that raises an error may have checked the store.
@@ -328,12 +329,15 @@ mod tests {
 
     #[test]
     fn a_missing_file_or_program_is_a_mistake() {
-        let in_python =
-            "  File \"subprocess.py\", line 9, in _execute_child\n    raise\nFileNotFoundError: x";
+        let in_python = "FileNotFoundError: [Errno 2] No such file or directory: 'a'";
         for (output, expected) in [
             ("./a: line 3: ./b: No such file or directory", NO_FILE),
             ("./a: 3: curll: not found\nwrote 7, read nothing", NO_FILE),
-            (in_python, NO_PROGRAM),
+            (in_python, NO_FILE),
+            (
+                "error: no `begin`\nFor more information, try '--help'.",
+                USAGE,
+            ),
         ] {
             assert_eq!(found("sh", 1, output), Some(expected), "{output}");
         }
@@ -341,7 +345,8 @@ mod tests {
         for (places, expected) in [
             ("lib/subprocess.py:9: FileNotFoundError", Some(BROKEN)),
             ("a.py:9: NameError", Some(BROKEN)),
-            ("a.py:9: FileNotFoundError", None),
+            ("<frozen os>:9: KeyError", Some(BROKEN)),
+            ("a.py:9: KeyError", None),
             ("a.py:8: NameError\na.py:9: AssertionError", None),
         ] {
             let output = format!("{places}\n{failed}");
@@ -368,6 +373,11 @@ mod tests {
                 &summary("ERROR a.py::test_a\nFAILED a.py::test_b - assert 6 == 7"),
             ),
             ("pytest", 1, &summary("FAILED a.py::test_a - Failed: ...")),
+            (
+                "pytest",
+                1,
+                &summary("FAILED a.py::test_a - AttributeErr..."),
+            ),
             (
                 "pytest",
                 1,

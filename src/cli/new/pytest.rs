@@ -25,7 +25,7 @@ import os
 import sys
 
 sys.path.append(os.path.dirname(os.path.abspath(__file__)))
-from faultbench.pytest_plugin import cluster, pytest_fixture_setup  # noqa: E402, F401";
+from faultbench.pytest_plugin import *  # noqa: E402, F403";
 
 /// Write the pytest fixture `cluster`, which otherwise comes with the wheel
 #[derive(Args)]

@@ -4,39 +4,53 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
+from typing import IO
 
 import pytest
 
 from faultbench import Cluster, Fault, _before_start, _started
 
+__all__ = ["cluster", "pytest_fixture_setup", "pytest_runtest_protocol"]
+
 # For each test or fixture that has the cluster, the faults that it holds.
 _holders: dict[object, list[Fault]] = {}
-_lock: ExitStack = ExitStack()
+# All entries are the same open file, which is locked until the last one is removed.
+_locks: list[IO[str]] = []
+
+
+@contextmanager
+def _alone() -> Iterator[None]:
+    """Keeps other processes waiting, as with `pytest -n`, since a fault would hit their tests too."""
+    # pytest loads this file on every system, also where no cluster can run.
+    import fcntl
+
+    lock = _locks[0] if _locks else Path(os.environ["FAULTBENCH_RUN_DIR"], "pytest.lock").open("a")
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    _locks.append(lock)
+    try:
+        yield
+    finally:
+        _locks.pop()
+        if not _locks:
+            lock.close()
 
 
 @contextmanager
 def _turn(held: list[Fault]) -> Iterator[Cluster]:
     """Has the cluster for this process alone, and then ends the faults that nobody else holds."""
     shared = Cluster()
-    # pytest loads this file on every system, also where no cluster can run.
-    import fcntl
-
-    if not _holders:
-        # A fault would also hit the tests of other processes, as with `pytest -n`.
-        path = Path(os.environ["FAULTBENCH_RUN_DIR"], "pytest.lock")
-        fcntl.lockf(_lock.enter_context(path.open("a")), fcntl.LOCK_EX)
     holder = object()
-    _holders[holder] = held
-    try:
-        yield shared
-        others = (faults for other, faults in _holders.items() if other is not holder)
-        _clean_up(shared, [fault for faults in others for fault in faults if not fault._has_ended()])
-    finally:
-        del _holders[holder]
-        if not _holders:
-            _lock.close()
+    with _alone():
+        _holders[holder] = held
+        try:
+            yield shared
+        finally:
+            del _holders[holder]
+        _clean_up(
+            shared, [fault for faults in _holders.values() for fault in faults if not fault._has_ended()]
+        )
 
 
 def _clean_up(shared: Cluster, spared: list[Fault]) -> None:
@@ -48,6 +62,14 @@ def _clean_up(shared: Cluster, spared: list[Fault]) -> None:
     else:
         shared.end_all()
         shared.wait()
+
+
+@pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """Extends a test's turn to its other fixtures, which may call the store too."""
+    has_cluster = "FAULTBENCH_RUN_DIR" in os.environ and "cluster" in getattr(item, "fixturenames", ())
+    with _alone() if has_cluster else nullcontext():
+        yield
 
 
 @pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]
