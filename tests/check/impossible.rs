@@ -105,12 +105,12 @@ fn a_response_for_another_key_is_a_violation() {
     let history = |keys: [&str; 3]| {
         let call = |(at, key): (usize, &str)| {
             let call: Value = json!({
-                "client": 0, "op": "get", "key": "a", "response": {"key": key, "value": null},
+                "client": 0, "op": "get", "key": "a", "response": {"key": key, "value": 1},
                 "start": 2 * at + 2, "end": 2 * at + 3,
             });
             format!("{call}\n")
         };
-        let put = r#"{"client":0,"op":"put","key":"c","value":1,"start":0,"end":1}"#;
+        let put = r#"{"client":0,"op":"put","key":"a","value":1,"start":0,"end":1}"#;
         format!(
             "{put}\n{}",
             String::from_iter(keys.into_iter().enumerate().map(call))

@@ -89,6 +89,8 @@ fn the_node_that_a_call_went_to_is_no_new_value() {
         r#""op":"get","result":2,"to":"n1""#,
     ]);
     expect(&[], &history, 0, "valid");
+    let lettered = history.replace("n1", "a").replace("n2", "b");
+    expect(&[], &lettered, 2, "whether `to` is");
 }
 
 #[test]

@@ -169,7 +169,7 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
-        roles.repeated_keys = keys::repeated((&table, &roles), &calls);
+        keys::find_repeated((&table, &mut roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;

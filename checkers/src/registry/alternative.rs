@@ -7,6 +7,9 @@ use crate::Value;
 use crate::formats::map::entry_for;
 use crate::formats::{Map, Rival};
 
+/// One option names at most this many results. Its reading then offers the next ones.
+const NAMED_MAX: usize = 32;
+
 /// An option that settles a question about a history.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Choice {
@@ -60,7 +63,6 @@ impl Alternative {
         settled: &Map,
     ) -> Option<Alternative> {
         let is_open = |result: &&Value| settled.meaning("result", &entry_for(result)).is_none();
-        const NAMED_MAX: usize = 32;
         let mut open: Vec<&Value> = Vec::new();
         for result in results.into_iter().filter(is_open) {
             if open.len() < NAMED_MAX && !open.contains(&result) {

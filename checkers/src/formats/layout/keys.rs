@@ -18,31 +18,33 @@ fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
         .any(|at| cells(table, call, *at).any(|own| own == key))
 }
 
-/// The fields of responses that mostly repeat the key of the request, and so add nothing to it.
-pub(super) fn repeated((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Col> {
+/// Takes the fields of responses out of the key, if the requests have one. Those that mostly repeat
+/// it are compared with it. Any other may be an encoding.
+pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) {
     let is_in_answer = |at: &Col| {
         table.lineage(*at).any(|at| {
             Role::Result.fits(&table.columns[at].name) || is_key_of_answer(&table.columns[at].name)
         })
     };
-    let (mut answered, asked): (Vec<Col>, Vec<Col>) =
+    let (answered, asked): (Vec<Col>, Vec<Col>) =
         roles.all(Role::Key).iter().copied().partition(is_in_answer);
-    answered.retain(|at| {
+    let balance = |at: Col| {
         let mut balance = 0;
         for call in &calls.all {
-            for key in cells(table, call, *at).filter(|key| !is_zero(key)) {
-                if asked
-                    .iter()
-                    .all(|at| cells(table, call, *at).next().is_none())
-                {
-                    return false;
-                }
+            for key in cells(table, call, at).filter(|key| !is_zero(key)) {
+                asked.iter().find_map(|at| cells(table, call, *at).next())?;
                 balance += if has_key(table, call, &asked, key) { 1 } else { -1 };
             }
         }
-        balance >= 0
-    });
-    answered
+        Some(balance).filter(|_| !asked.is_empty())
+    };
+    for at in answered {
+        match balance(at) {
+            Some(0..) => roles.repeated_keys.push(at),
+            Some(_) if !table.map.names(Role::Key) => roles.give(at, Role::Ignore),
+            _ => {}
+        }
+    }
 }
 
 /// The part of a response that shows it to be for another key.

@@ -222,9 +222,9 @@ impl Answers {
         let refuses = |successes: &[&Word]| {
             let succeeding = self.succeeding(successes, functions);
             let is_other = |word: &&Word| successes.iter().all(|known| known.value != word.value);
-            let are_blank = successes
-                .iter()
-                .all(|word| lexicon::is_no_error(&word.value));
+            // 0 may be a node like any other.
+            let is_blank = |value: &Value| lexicon::is_no_error(value) && *value != Value::Int(0);
+            let are_blank = successes.iter().all(|word| is_blank(&word.value));
             let mut others = self.of_successes().filter(is_other);
             self.words
                 .iter()

@@ -5,6 +5,7 @@ use crate::formats::layout::table::{Col, Table};
 use crate::formats::lexicon::{self, Role, Usage};
 use crate::formats::map::word_of;
 use crate::formats::unused::names_node;
+use crate::history::Value;
 
 /// The role of a field that is named like the old or the new value of a compare-and-set.
 pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Option<Role> {
@@ -15,12 +16,23 @@ pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Opti
             .map(word_of)
             .unwrap_or_default()
     });
-    if table.columns[at].all(names_node) {
+    // A call may also be sent to a node.
+    let column = &table.columns[at];
+    let is_to = lexicon::plain(&column.name) == "to";
+    let is_text = |value: &Value| value.as_name().is_some_and(|text| !text.is_empty());
+    if column.all(names_node) || is_to && column.all(is_text) {
         let is_read = functions.any(|f| Usage::of(&f) == Some(Usage::Reads));
         return (!is_read).then_some(role);
     }
+    // Without another argument, it may be the element that an `add` inserts.
+    let has_argument = table
+        .columns
+        .iter()
+        .any(|other| Role::Value.fits(&other.name));
+    let counts =
+        |f: &str| lexicon::may_count(f) && (has_argument || !f.eq_ignore_ascii_case("add"));
     let is_total =
-        role == Role::New && !roles.are_standard && functions.all(|f| lexicon::may_count(&f));
+        role == Role::New && !is_to && !roles.are_standard && functions.all(|f| counts(&f));
     Some(if is_total { Role::Result } else { role })
 }
 
