@@ -350,7 +350,8 @@ impl<'a> Differ<'a> {
     fn sorted<'v>(&self, path: &str, items: impl IntoIterator<Item = &'v Json>) -> Vec<&'v Json> {
         let mut items = Vec::from_iter(items);
         items.sort_by_cached_key(|it| {
-            [true, false].map(|sorts_all| self.sort_key(path, it, sorts_all))
+            let keys = [true, false].map(|sorts_all| self.sort_key(path, it, sorts_all));
+            (keys, it.to_string())
         });
         items
     }

@@ -38,14 +38,20 @@ fn sorted<'t>(parts: impl IntoIterator<Item = &'t str>) -> Vec<&'t str> {
     parts
 }
 
-/// The same for two texts that [`differ_only_in_order`].
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    tokens(text).filter(|token| token.starts_with(char::is_alphabetic))
+}
+
+/// The same for two texts that [`differ_only_in_order`], but not for `-1` and `1`.
 pub(super) fn without_order(text: &str) -> String {
-    sorted(tokens(text)).join(",")
+    let parts = if names(text).count() > 1 { sorted(tokens(text)) } else { sorted(items(text)) };
+    let mut bytes = text.as_bytes().to_vec();
+    bytes.sort_unstable();
+    format!("{} {}", parts.join(","), bytes.escape_ascii())
 }
 
 /// Words may change places whatever is between them, as in `a/b` or `<i>a</i><i>b</i>`.
 pub(super) fn differ_only_in_order(one: &str, other: &str) -> bool {
-    let names = |text| tokens(text).filter(|token| token.starts_with(char::is_alphabetic));
     one.len() == other.len()
         && sorted(tokens(one)) == sorted(tokens(other))
         && (names(one).ne(names(other))
@@ -80,6 +86,7 @@ mod tests {
             ("members=a:1,b:2", "members=b:2,a:1"),
         ] {
             assert!(differ_only_in_order(one, other), "{one}");
+            assert_eq!(without_order(one), without_order(other));
         }
         for (one, other) in [
             ("a=1,b=2", "a=2,b=1"),

@@ -236,3 +236,17 @@ fn what_follows_from_ids_or_from_an_ignored_order_is_noise() {
         CHANGED
     );
 }
+
+#[test]
+fn members_of_a_set_may_have_the_same_parts() {
+    for pair in [
+        ["-1", "1"],
+        ["1.5", "5.1"],
+        ["a-b", "a_b"],
+        ["a=1,b=2", "a=2,b=1"],
+    ] {
+        let ignore = json!([{ "request": "*", "only": "order" }]);
+        let mut history = written(json!(pair), 12, ignore);
+        assert_eq!(history.dump(json!([pair[1], pair[0]])).verdict(), "valid");
+    }
+}
