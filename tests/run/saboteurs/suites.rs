@@ -64,12 +64,9 @@ pub fn none_passes() -> Outcome {
         // A command that is meant to end has all the time it needs.
         let hangs = commands.iter().any(|(_, script)| script.ends_with(HANG));
         let timeout = if hangs { "--op-timeout=1s" } else { "--op-timeout=200s" };
-        let ended = lab.run(&[
-            "--target=./t.toml",
-            "--rate=4",
-            "--time-limit=500ms",
-            timeout,
-        ]);
+        // Even a busy machine must get to the execution that hangs.
+        let limit = if hangs { "--time-limit=10s" } else { "--time-limit=500ms" };
+        let ended = lab.run(&["--target=./t.toml", "--rate=4", limit, timeout]);
         // On a busy machine, the short timeout may hit another command first.
         let is_right = ended.code == Some(code) || hangs && matches!(ended.code, Some(3 | 4));
         assert!(is_right, "{way}: {ended}");
