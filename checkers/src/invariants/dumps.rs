@@ -19,17 +19,24 @@ mod difference;
 mod doubts;
 mod fields;
 mod findings;
+mod ids;
 mod ignored;
 mod instance;
+mod learned;
 mod mismatch;
 mod names;
 mod noise;
+mod orders;
+mod parts;
 mod recorded;
 mod responses;
+mod samples;
+mod selections;
 mod start;
 mod texts;
 mod written;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
@@ -41,11 +48,13 @@ use crate::check::{Checker, OpError};
 use crate::history::CallId;
 use comparison::Comparison;
 pub use difference::nodes_agree;
+use doubts::Doubt;
 pub use ignored::{Ignore, Only};
 pub use instance::{Position, Replay};
 use mismatch::Mismatch;
 pub use names::*;
 use noise::Noise;
+use orders::Order;
 use recorded::Recorded;
 pub use recorded::Refusal;
 pub use written::is_word;
@@ -56,6 +65,7 @@ pub const INSTANCES_MIN: usize = 6;
 const INSTANCES_FOR_ORDER_MIN: usize = 12;
 /// Further instances get this many of the groups that differ in the same way.
 const GROUPS_PER_DIFFERENCE: usize = 3;
+const GROUPS_PER_ORDER: usize = 12;
 const LISTED_GROUPS_MAX: usize = 1000;
 
 #[derive(Default)]
@@ -86,6 +96,37 @@ fn is_certain(mismatch: &Mismatch<'_>) -> bool {
     !mismatch.may_be_chance() || mismatch.instances() >= needed
 }
 
+/// The groups with the longest lists, where an order seems to follow the operations.
+fn of_unclear_orders(noise: &Noise<'_>, others: &[Suspect]) -> Vec<Suspect> {
+    let mut suspects = BTreeMap::new();
+    for (.., mut orders) in noise
+        .orders()
+        .filter(|(.., orders)| orders.order() == Order::Unclear)
+    {
+        orders
+            .lengths
+            .retain(|(_, group)| group.unknown().is_none());
+        orders.lengths.sort_by_key(|(length, _)| Reverse(*length));
+        for (_, group) in orders.lengths.into_iter().take(GROUPS_PER_ORDER) {
+            let is_wanted = group.instances.len() < INSTANCES_FOR_ORDER_MIN
+                && others.iter().all(|other| other.group != group.name);
+            if let Some(last) = group.dumps.last().filter(|_| is_wanted) {
+                let suspect = Suspect {
+                    group: group.name.clone(),
+                    until: last.position,
+                    instances: group.instances.len(),
+                    is_certain: false,
+                    may_be_chance: true,
+                    may_be_time: false,
+                    is_in_response: false,
+                };
+                suspects.insert(&group.name, suspect);
+            }
+        }
+    }
+    suspects.into_values().collect()
+}
+
 impl Dumps {
     pub fn suspects(&self) -> Vec<Suspect> {
         let noise = Noise::of(&self.0);
@@ -101,7 +142,7 @@ impl Dumps {
             *count += 1;
             *count <= GROUPS_PER_DIFFERENCE
         });
-        first
+        let mut suspects: Vec<_> = first
             .map(|it| Suspect {
                 group: it.group.name.clone(),
                 until: it.position,
@@ -111,7 +152,9 @@ impl Dumps {
                 may_be_chance: it.may_be_chance(),
                 may_be_time: it.difference.kind == ignored::Kind::Value,
             })
-            .collect()
+            .collect();
+        suspects.extend(of_unclear_orders(&noise, &suspects));
+        suspects
     }
 
     /// By the index of their completions.
@@ -119,11 +162,9 @@ impl Dumps {
         &self.0.refusals
     }
 
-    fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>) {
-        let sharing = doubts::sharing_freed_ids(&self.0);
-        let shared_read = |mismatch: &Mismatch<'_>| sharing.get(&*mismatch.group.name);
-        let shared = found.iter().find_map(shared_read);
-        found.retain(|mismatch| shared_read(mismatch).is_none());
+    fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>, noise: &Noise<'_>) {
+        let shared = ids::extract_freed(&mut found, &self.0);
+        let selected = selections::extract(&mut found, &self.0, &noise.ignored);
         let certain = BTreeSet::from_iter(
             found
                 .iter()
@@ -155,7 +196,14 @@ impl Dumps {
                 .map(|it| findings::of(it, &self.0)),
         );
         if let Some(read) = shared {
-            report.doubt(doubts::about_shared_id(read));
+            report.doubt(ids::about_shared(&read));
+        } else if let Some((_, name, path, _)) = selected.first().map(Mismatch::signature) {
+            report.doubt(doubts::about_field(
+                name,
+                &path,
+                Doubt::IsSelection,
+                &self.0,
+            ));
         } else if let Some(open) = open.first() {
             report.doubt(format!(
                 "`{}` differs in group {}, but too few reference instances have \
@@ -187,10 +235,10 @@ impl Checker for Dumps {
         ) {
             (Err(exhausted), _) => report.doubt(exhausted.to_string()),
             (Ok(found), Some(why)) if !found.is_empty() => report.doubt(why),
-            (Ok(found), _) => self.add_findings(&mut report, found),
+            (Ok(found), _) => self.add_findings(&mut report, found, &noise),
         }
         let about_field = doubtful
-            .map(|(request, path, kind)| doubts::about_field(request, &path, kind, &self.0));
+            .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
         if let Some(why) = doubts::about_refusals(&self.0).or(about_field) {
             report.doubt(why);
         }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::difference::{Difference, Found};
-use super::ignored::{Ignored, Kind, Scope};
+use super::ignored::{Kind, Scope};
 use super::instance::{Instance, Position};
+use super::learned::Ignored;
 use super::mismatch::Mismatch;
 use super::names::{CHANGED, DIFFERS, NO_RESPONSE, PARTIAL, REPLICAS_DIFFER};
 use super::recorded::{Dump, Group, Recorded};

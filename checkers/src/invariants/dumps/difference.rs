@@ -6,7 +6,8 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Map, Value as Json};
 
-use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
+use super::ignored::{Ignore, Kind, Only, Scope, with_ancestors};
+use super::learned::Ignored;
 use super::names::{ERROR, GROUP};
 use super::recorded::{Group, Operation};
 use super::responses::{Reads, is_refusal};
@@ -64,7 +65,16 @@ fn without_moved(mut found: Vec<Difference<'_>>) -> Vec<Difference<'_>> {
     found
 }
 
-impl Difference<'_> {
+impl<'a> Difference<'a> {
+    fn of(path: &str, kind: Kind, sides: [&'a Json; 2]) -> Difference<'a> {
+        Difference {
+            path: path.to_owned(),
+            kind,
+            missing: None,
+            sides: sides.map(Some),
+        }
+    }
+
     /// Whether only one side has a word that the group has written.
     pub fn has_word_of(&self, group: &Group) -> bool {
         let is_in_name = self
@@ -80,22 +90,6 @@ impl Difference<'_> {
                     || self.have_own_words(group).contains(&true)
             }
         }
-    }
-
-    /// Whether two texts have different items at one of these places, which the group has written.
-    fn has_other_item(&self, group: &Group, places: &[usize]) -> bool {
-        let [Some(Json::String(one)), Some(Json::String(other))] = self.sides else {
-            return false;
-        };
-        let differs = |place: &usize| match [one, other]
-            .map(|text| texts::items(text).get(*place).copied())
-        {
-            [Some(one), Some(other)] => {
-                one != other && group.has_sent(one) && group.has_sent(other)
-            }
-            _ => false,
-        };
-        self.kind == Kind::Value && places.iter().any(differs)
     }
 
     /// For each side, whether its texts contain a written word more often than those of the other.
@@ -152,6 +146,14 @@ impl Ignored<'_> {
         found
     }
 
+    /// The same text for two responses to a read that differ only in what is ignored.
+    pub fn compared_text(&self, group: &Group, read: &str, response: &Json) -> String {
+        let differ = Differ::new(self, group, read, &[read], Scope::Instances);
+        differ
+            .sort_key("", response, false)
+            .replace(&group.name, GROUP)
+    }
+
     pub fn is_random(&self, group: &Group, operation: &Operation) -> bool {
         let mut requests = operation.text.split('\n');
         requests.any(|request| Differ::of_request(self, group, operation, request).is_random())
@@ -196,13 +198,60 @@ impl<'a> Differ<'a> {
     }
 
     fn all<'v>(mut self, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
-        let found = self.at("", one, other);
-        if found.is_empty() || !self.has_ignored_order.get() || self.scope == Scope::Instances {
-            return found;
+        let mut found = self.at("", one, other);
+        if !found.is_empty() && self.has_ignored_order.get() && self.scope != Scope::Instances {
+            // What varies between instances may follow from the order, as a checksum does.
+            self.scope = Scope::Instances;
+            found = self.at("", one, other);
         }
-        // What varies between instances may follow from the order, as a checksum does.
-        self.scope = Scope::Instances;
-        self.at("", one, other)
+        if found.is_empty() && one != other {
+            found.extend(self.in_parts([one, other]));
+        }
+        found
+    }
+
+    /// A difference in the written data within the texts and rows that vary.
+    fn in_parts<'v>(&self, responses: [&'v Json; 2]) -> Option<Difference<'v>> {
+        self.ignored.parts(self.name).find_map(|(path, parts)| {
+            let is_compared = self.varies(path, Kind::Value)
+                && !with_ancestors(path).any(|path| self.is_skipped(path));
+            let (place, kind, sides) =
+                is_compared.then(|| parts.difference(self.group, responses, path))??;
+            let is_unordered = with_ancestors(path).any(|path| self.varies(path, Kind::Order));
+            (kind != Kind::Order || !is_unordered).then(|| Difference::of(place, kind, sides))
+        })
+    }
+
+    /// Whether two lists have the same rows, apart from a field that counts them from 0 or 1.
+    fn differ_only_in_positions(&self, path: &str, lists: [&[Json]; 2]) -> bool {
+        let pointers = match lists[0].first().filter(|_| lists[0].len() > 1) {
+            Some(Json::Object(fields)) => {
+                Vec::from_iter(fields.keys().map(|name| format!("/{name}")))
+            }
+            Some(Json::Array(columns)) => {
+                Vec::from_iter((0..columns.len()).map(|at| format!("/{at}")))
+            }
+            _ => return false,
+        };
+        let counts_from = |pointer: &str, first: usize| {
+            let mut rows = lists.iter().flat_map(|rows| rows.iter().zip(first..));
+            let mut positions = (first..).take(lists[0].len());
+            rows.all(|(row, at)| row.pointer(pointer).is_some_and(|own| *own == at))
+                && !positions.all(|at| self.group.has_sent(&at.to_string()))
+        };
+        let is_position = |pointer: &&String| counts_from(pointer, 0) || counts_from(pointer, 1);
+        pointers.iter().find(is_position).is_some_and(|pointer| {
+            let mut lists = lists.map(<[Json]>::to_vec);
+            for position in lists
+                .iter_mut()
+                .flatten()
+                .filter_map(|row| row.pointer_mut(pointer))
+            {
+                position.take();
+            }
+            let [one, other] = [0, 1].map(|side| self.sorted(path, &lists[side]));
+            self.of_pairs(path, one, other).is_empty()
+        })
     }
 
     /// Whether the response varies as a whole, and not only in a field such as an id.
@@ -237,10 +286,9 @@ impl<'a> Differ<'a> {
         }
         self.has_ignored_order
             .set(self.has_ignored_order.get() || found.kind == Kind::Order);
-        let places = self.ignored.written_items(self.name, &found.path);
         !self.ignored.is_choice(self.name)
             && !found.sides.into_iter().flatten().any(is_refusal)
-            && (found.has_word_of(self.group) || found.has_other_item(self.group, places))
+            && found.has_word_of(self.group)
     }
 
     fn at<'v>(&self, path: &str, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
@@ -256,7 +304,7 @@ impl<'a> Differ<'a> {
                     return in_place;
                 }
                 let sorted = self.of_pairs(path, self.sorted(path, a), self.sorted(path, b));
-                if !sorted.is_empty() {
+                if !sorted.is_empty() && !self.differ_only_in_positions(path, [a, b]) {
                     let has_only_orders = sorted.iter().all(|found| found.kind == Kind::Order);
                     let is_unordered = has_only_orders || self.varies(path, Kind::Order);
                     return without_moved(if is_unordered { sorted } else { in_place });
@@ -275,12 +323,7 @@ impl<'a> Differ<'a> {
             | (Json::Bool(_), Json::Bool(_)) => Kind::Value,
             _ => Kind::Structure,
         };
-        let found = Difference {
-            path: path.to_owned(),
-            kind,
-            missing: None,
-            sides: [Some(one), Some(other)],
-        };
+        let found = Difference::of(path, kind, [one, other]);
         Vec::from_iter(self.counts(&found).then_some(found))
     }
 

@@ -1,13 +1,12 @@
 //! What can keep the comparisons from giving a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use serde_json::Value as Json;
+use std::collections::BTreeSet;
 
 use super::findings::excerpt;
-use super::ignored::{Ignore, Ignored, Kind, Only, Scope};
+use super::ids;
+use super::ignored::{Ignore, Kind, Only, Scope};
+use super::learned::Ignored;
 use super::recorded::{Group, Recorded};
-use super::responses::is_refusal;
 
 /// Why a correct store may differ from itself, so that no difference counts.
 pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Option<String> {
@@ -27,69 +26,8 @@ pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Op
     let mut on_instances = instances.filter_map(|instance| instance.shared_read.as_deref());
     let read = on_instances
         .next()
-        .or_else(|| shared_before_faults(recorded))?;
-    Some(format!("without any fault, {}", about_shared_id(read)))
-}
-
-pub(super) fn about_shared_id(read: &str) -> String {
-    format!(
-        "the store gave the id in `{read}` to two groups, which then change each other's data; list \
-         the operations that free an id under `without`"
-    )
-}
-
-/// The groups that share an id which its first owner has freed, each with the read of that id. A
-/// store may give such an id away again, if only after a restart.
-pub(super) fn sharing_freed_ids(recorded: &Recorded) -> BTreeMap<&str, &str> {
-    let mut senders = BTreeMap::<&str, Vec<(u64, &Group, &str)>>::new();
-    for group in recorded.groups.values() {
-        for dump in &group.dumps {
-            for (read, sent) in &dump.sent {
-                senders
-                    .entry(sent)
-                    .or_default()
-                    .push((dump.end.index, group, read));
-            }
-        }
-    }
-    let mut sharing = BTreeMap::new();
-    for (sent, all) in senders {
-        let Some((_, owner, read)) = all.iter().min_by_key(|(index, ..)| *index) else {
-            continue;
-        };
-        let others = all.iter().filter(|(_, group, _)| group.name != owner.name);
-        let reused = others.map(|(index, ..)| *index).min();
-        if reused.is_some_and(|index| has_freed(owner, read, index)) {
-            sharing.extend(all.iter().map(|(_, group, _)| (&*group.name, sent)));
-        }
-    }
-    sharing
-}
-
-/// Whether the read finds nothing on a reference instance, or else in the last dump before `index`.
-fn has_freed(group: &Group, read: &str, index: u64) -> bool {
-    let expected = group
-        .instances
-        .first()
-        .and_then(|instance| instance.dumps.last());
-    let own = group.dumps.iter().rfind(|dump| dump.end.index < index);
-    let last = expected
-        .map(|(_, reads)| reads)
-        .or(own.map(|dump| &dump.reads));
-    let mut reads = last.into_iter().flatten();
-    reads.any(|(name, response)| **name == *read && shows_nothing(response))
-}
-
-fn shows_nothing(response: &Json) -> bool {
-    match response {
-        Json::Array(items) => items.is_empty(),
-        Json::Object(fields) => {
-            is_refusal(response)
-                || fields.get("body").is_some_and(shows_nothing)
-                || fields.is_empty()
-        }
-        scalar => scalar.is_null() || scalar == "",
-    }
+        .or_else(|| ids::shared_before_faults(recorded))?;
+    Some(format!("without any fault, {}", ids::about_shared(read)))
 }
 
 fn expires_in_real_time(recorded: &Recorded, ignored: &Ignored<'_>) -> bool {
@@ -107,23 +45,6 @@ fn expires_in_real_time(recorded: &Recorded, ignored: &Ignored<'_>) -> bool {
                     .any(|(_, difference)| difference.kind == Kind::Structure)
             })
     })
-}
-
-/// A read with a remembered value that two groups have sent.
-fn shared_before_faults(recorded: &Recorded) -> Option<&str> {
-    let mut senders = BTreeMap::new();
-    for group in recorded.groups.values() {
-        let early = group
-            .dumps
-            .iter()
-            .filter(|dump| recorded.faults_before(dump.end) == 0);
-        for (_, read) in early.flat_map(|dump| &dump.sent) {
-            if *senders.entry(read).or_insert(&group.name) != &group.name {
-                return Some(read);
-            }
-        }
-    }
-    None
 }
 
 /// The words of an error that are the same for any key and value.
@@ -162,22 +83,41 @@ pub(super) fn about_refusals(recorded: &Recorded) -> Option<String> {
     ))
 }
 
-pub(super) fn about_field(request: &str, path: &str, kind: Kind, recorded: &Recorded) -> String {
+/// Why a field that varies on reference instances is not simply ignored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    FollowsOperations,
+    OrderFollowsOperations,
+    IsEncoded,
+    IsSelection,
+}
+
+pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Recorded) -> String {
     let is_read = recorded.is_read(request);
+    let is_order = doubt == Doubt::OrderFollowsOperations;
     let ignore = Ignore {
         request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
         field: path.strip_prefix('/').map(str::to_owned),
-        only: match kind {
-            Kind::Order => Some(Only::Order),
-            _ => None,
-        },
+        only: is_order.then_some(Only::Order),
     };
     let field = ignore.field.as_ref().map(|field| format!("`{field}` in "));
-    let order = if kind == Kind::Order { "the order of " } else { "" };
+    let order = if is_order { "the order of " } else { "" };
+    let (problem, remedy) = match doubt {
+        Doubt::FollowsOperations | Doubt::OrderFollowsOperations => (
+            "mostly follows the operations, but has varied on reference instances without faults",
+            "Look for a bug there; if it does no harm",
+        ),
+        Doubt::IsEncoded => (
+            "varies by itself, but seems to hold encoded data, which then cannot be compared",
+            "Return that data in a field of its own; if another field has it too",
+        ),
+        Doubt::IsSelection => (
+            "has shown different written values on reference instances without faults",
+            "If it shows a part of a set, sort the set first, and otherwise look for a bug; to leave it out",
+        ),
+    };
     format!(
-        "{order}{}the response to `{request}` mostly follows the operations, but has varied on \
-         reference instances without faults. Look for a bug there; if it does no harm, add \
-         {ignore} to `ignore`",
+        "{order}{}the response to `{request}` {problem}. {remedy}, add {ignore} to `ignore`",
         field.unwrap_or_default()
     )
 }

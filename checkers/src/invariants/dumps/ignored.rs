@@ -1,6 +1,5 @@
-//! The differences that do not count, whether they were declared or learned.
+//! The kinds of differences, and the entries that declare some to be harmless.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -47,17 +46,6 @@ pub(super) enum Kind {
     Order,
 }
 
-#[derive(Default)]
-pub(super) struct Ignored<'a> {
-    pub declared: &'a [Ignore],
-    /// Each has the name of a request, and a path.
-    learned: BTreeSet<(&'a str, String, Kind, Scope)>,
-    /// The names of the operations that pick among written values at random.
-    choices: BTreeSet<&'a str>,
-    /// By name and path, the places in a varying text whose items are written values.
-    written_items: BTreeMap<&'a str, BTreeMap<String, Vec<usize>>>,
-}
-
 pub(super) fn matches(pattern: &str, text: &str) -> bool {
     let Some((first, others)) = pattern.split_once('*') else {
         return pattern == text;
@@ -72,6 +60,12 @@ pub(super) fn matches(pattern: &str, text: &str) -> bool {
             .try_fold(it, |rest, part| Some(rest.split_once(part)?.1))
     })
     .is_some()
+}
+
+/// The paths from the whole response down to this field.
+pub(super) fn with_ancestors(path: &str) -> impl Iterator<Item = &str> {
+    let ancestors = path.match_indices('/').map(|(at, _)| &path[..at]);
+    ancestors.chain([path])
 }
 
 impl Ignore {
@@ -104,84 +98,5 @@ impl fmt::Display for Ignore {
             .iter()
             .try_for_each(|it| write!(f, ", only = {}", json!(it)))?;
         f.write_str(" }")
-    }
-}
-
-impl<'a> Ignored<'a> {
-    pub fn of(declared: &'a [Ignore]) -> Ignored<'a> {
-        Ignored {
-            declared,
-            ..Ignored::default()
-        }
-    }
-
-    pub fn learn(&mut self, name: &'a str, path: String, kind: Kind, scope: Scope) {
-        self.learned.insert((name, path, kind, scope));
-    }
-
-    pub fn learn_choice(&mut self, name: &'a str) {
-        self.choices.insert(name);
-        self.learn(name, String::new(), Kind::Value, Scope::Instances);
-    }
-
-    pub fn keep_items(&mut self, name: &'a str, path: &str, places: Vec<usize>) {
-        self.written_items
-            .entry(name)
-            .or_default()
-            .insert(path.to_owned(), places);
-    }
-
-    pub fn written_items(&self, name: &str, path: &str) -> &[usize] {
-        let places = self
-            .written_items
-            .get(name)
-            .and_then(|paths| paths.get(path));
-        places.map_or(&[], Vec::as_slice)
-    }
-
-    pub fn is_choice(&self, name: &str) -> bool {
-        self.choices.contains(name)
-    }
-
-    /// What varies, unless by choice, with its request and its path.
-    pub fn entries(&self) -> Vec<(&'a str, String, Kind)> {
-        let all = self
-            .learned
-            .iter()
-            .filter(|(name, ..)| !self.is_choice(name));
-        all.map(|(name, path, kind, _)| (*name, path.clone(), *kind))
-            .collect()
-    }
-
-    pub fn varies(&self, name: &str, path: &str, kind: Kind, scope: Scope) -> bool {
-        let key = |scope| (name, path.to_owned(), kind, scope);
-        self.learned
-            .range(key(Scope::OneNode)..=key(scope))
-            .next()
-            .is_some()
-    }
-
-    pub fn learned(&self) -> Vec<String> {
-        let text = |(name, path, kind, scope): &(&str, String, Kind, Scope)| {
-            let order = match kind {
-                Kind::Order => "the order of ",
-                Kind::Names => "the field names of ",
-                Kind::Value => "",
-                Kind::Structure => "the presence or size of ",
-            };
-            let field = path
-                .strip_prefix('/')
-                .map(|it| format!("{it} in "))
-                .unwrap_or_default();
-            let scope = match scope {
-                Scope::OneNode => "",
-                Scope::Nodes => " between nodes",
-                Scope::Instances => " between instances",
-            };
-            format!("{order}{field}`{name}`{scope}")
-        };
-        BTreeSet::from_iter(self.learned.iter().map(text))
-            .into_iter()
-            .collect()
     }
 }

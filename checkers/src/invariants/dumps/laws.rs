@@ -12,6 +12,7 @@ use crate::{OpType, Process, Value};
 const READ: &str = "GET {group}";
 const GROUPS: usize = 40;
 const INSTANCES: usize = 12;
+const EVENT_NS: i64 = 1_000_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Trait {
@@ -32,7 +33,36 @@ enum Trait {
     Lines,
     /// The rows are a map from ids, which all groups draw from one counter.
     ById,
+    /// Each row has its position in the list.
+    Positions,
+    /// The text of the rows, or the sum, is followed by a timing.
+    Timed,
+    /// The same is encoded together with a time.
+    Encoded,
+    /// Only the first two rows are shown.
+    FirstTwo,
 }
+
+/// In the order in which they are applied.
+const TRAITS: [Trait; 14] = {
+    use Trait::*;
+    [
+        Ids,
+        Revisions,
+        Times,
+        Lifetimes,
+        Load,
+        ServingNode,
+        BootId,
+        Columns,
+        Lines,
+        ById,
+        Orders,
+        Positions,
+        Joined,
+        Timed,
+    ]
+};
 
 #[derive(Debug, Clone, Copy)]
 enum Bug {
@@ -40,6 +70,10 @@ enum Bug {
     DropsRows,
     Garbles,
     LosesDocument,
+    /// A value loses its last character, or a number is too small by 1.
+    Shortens,
+    /// The last row comes first, which is a bug unless the rows are a set.
+    Misorders,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -99,13 +133,33 @@ impl Model {
             Some(Bug::RestoresOldest) => rows[2] = rows[0].clone(),
             Some(Bug::DropsRows) => rows.truncate(1),
             Some(Bug::Garbles) => rows[2] = if rows[2].is_string() { json!("?") } else { json!(0) },
+            Some(Bug::Shortens) => {
+                let less = rows[2].as_u64().map(|number| json!(number - 1));
+                rows[2] = less.unwrap_or_else(|| json!(rows[2].as_str().unwrap()[..5]));
+            }
+            Some(Bug::Misorders) => rows.rotate_right(1),
             None => {}
         }
         let document = match self.data {
             Data::Sums => json!({ "sum": 100 + rows.iter().filter_map(Json::as_u64).sum::<u64>() }),
             _ => json!({ "rows": rows }),
         };
-        self.with_traits(document, place)
+        let document = self.with_traits(document, place);
+        self.as_text(document, place)
+    }
+
+    fn as_text(&self, mut document: Json, place: Place) -> Json {
+        let timing = self.draw((place.process, place.group, place.node, place.time), 1000);
+        let name = if matches!(self.data, Data::Sums) { "sum" } else { "rows" };
+        if self.traits.contains(&Trait::Encoded) {
+            let text = format!("{} {timing}", document[name]);
+            document[name] = String::from_iter(text.bytes().map(|byte| format!("{byte:x}"))).into();
+        } else if self.traits.contains(&Trait::Timed)
+            && let Some(text) = written::text_of(&document[name])
+        {
+            document[name] = format!("{text} (0.{timing} ms)").into();
+        }
+        document
     }
 
     fn with_traits(&self, mut document: Json, place: Place) -> Json {
@@ -130,7 +184,7 @@ impl Model {
                         format!("b{process}-{}", time * usize::from(process == 0)).into()
                 }
                 (Trait::ServingNode, _) => document["node"] = format!("10.0.0.{node}").into(),
-                (Trait::Columns, Some(Json::Array(rows))) if matches!(self.data, Data::Words) => {
+                (Trait::Columns, Some(Json::Array(rows))) => {
                     *rows = Vec::from_iter(
                         rows.iter()
                             .enumerate()
@@ -147,13 +201,21 @@ impl Model {
                         }
                     }
                 }
-                (Trait::Joined, Some(Json::Array(rows))) if !rows[0].is_array() => {
+                (Trait::Joined, Some(Json::Array(rows)))
+                    if !rows[0].is_array() && !rows[0].is_object() =>
+                {
                     let texts = Vec::from_iter(rows.iter().filter_map(written::text_of));
                     document["rows"] = texts.join(",").into();
                 }
                 (Trait::ById, Some(Json::Array(rows))) if matches!(self.data, Data::Words) => {
                     let ids = (3 * group + process..).map(|id| (1000 + id).to_string());
                     document["rows"] = Json::from_iter(ids.zip(rows.clone()));
+                }
+                (Trait::FirstTwo, Some(Json::Array(rows))) => rows.truncate(2),
+                (Trait::Positions, Some(Json::Array(rows))) => {
+                    for (at, row) in rows.iter_mut().enumerate() {
+                        *row = json!({ "position": at, "row": row });
+                    }
                 }
                 (Trait::Orders, Some(Json::Array(rows))) => {
                     for last in 1..rows.len() {
@@ -180,6 +242,7 @@ impl Model {
                 );
                 let op = Op {
                     index,
+                    time: Some(index as i64 * EVENT_NS),
                     kind,
                     key,
                     node,
@@ -264,24 +327,7 @@ impl Model {
 }
 
 fn model(bugs: &'static [Option<Bug>]) -> impl Strategy<Value = Model> {
-    use Trait::*;
-    let traits = subsequence(
-        &[
-            Ids,
-            Revisions,
-            Times,
-            Lifetimes,
-            Load,
-            ServingNode,
-            BootId,
-            Columns,
-            Lines,
-            ById,
-            Orders,
-            Joined,
-        ][..],
-        0..=12,
-    );
+    let traits = subsequence(&TRAITS[..], 0..=TRAITS.len());
     let data = select(&[Data::Words, Data::Numbers, Data::Sums][..]);
     (any::<u64>(), traits, data, select(bugs)).prop_map(|(seed, traits, data, bug)| Model {
         seed,
@@ -296,6 +342,7 @@ const BUGS: &[Option<Bug>] = &[
     Some(Bug::DropsRows),
     Some(Bug::Garbles),
     Some(Bug::LosesDocument),
+    Some(Bug::Shortens),
 ];
 
 fn config() -> ProptestConfig {
@@ -319,6 +366,34 @@ proptest! {
     fn a_change_to_written_data_never_gives_valid(model in model(BUGS)) {
         let report = model.report();
         prop_assert_ne!(report.validity, Validity::Valid, "{:?}", report.warnings);
-        prop_assert!(report.validity == Validity::Invalid || matches!(model.data, Data::Sums));
+        // A number beside a random one is told by its place, where these bugs strike too often.
+        let has = |own| model.traits.contains(&own);
+        let is_sure = match model.data {
+            Data::Words => true,
+            Data::Numbers => !has(Trait::Timed) && !has(Trait::Columns),
+            Data::Sums => false,
+        };
+        prop_assert!(report.validity == Validity::Invalid || !is_sure, "{:?}", report.unknown);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: config().cases / 4, ..config() })]
+
+    #[test]
+    fn a_list_in_the_wrong_order_never_gives_valid(mut model in model(&[Some(Bug::Misorders)])) {
+        model.traits.retain(|own| !matches!(own, Trait::Orders | Trait::ById));
+        model.data = if model.seed % 2 == 0 { Data::Words } else { Data::Numbers };
+        prop_assert_ne!(model.report().validity, Validity::Valid);
+    }
+
+    #[test]
+    fn incomparable_data_gives_no_verdict(mut model in model(&[None]), is_encoded: bool) {
+        model.traits.retain(|own| (*own as u8) < Trait::Columns as u8);
+        let selected = [Trait::Orders, Trait::FirstTwo];
+        model.traits.extend(if is_encoded { &[Trait::Encoded][..] } else { &selected });
+        model.data = if model.seed % 2 == 0 { Data::Words } else { Data::Numbers };
+        let report = model.report();
+        prop_assert_eq!(report.validity, Validity::Unknown, "{:?}", report.findings.first());
     }
 }

@@ -1,16 +1,21 @@
 //! Learns what varies by itself. Data that clients have written is never among it.
 
+mod doubtful;
+
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
 use super::difference::{Difference, Found};
 use super::fields::{Field, Fields};
-use super::ignored::{Ignored, Kind, Scope};
+use super::ignored::{Kind, Scope};
 use super::instance::Instance;
+use super::learned::Ignored;
 use super::names::GROUP;
+use super::parts::Parts;
 use super::recorded::{Group, Recorded};
 use super::responses::{Reads, is_refusal};
+use super::samples::DISTINCT_VALUES_MIN;
 use super::written::number;
 
 /// One thing can hide another: the order of rows shows only once their ids are ignored.
@@ -65,7 +70,7 @@ impl<'a> Noise<'a> {
     }
 
     fn fields(&mut self, name: &'a str) -> &Fields<'a> {
-        let new = || Fields::of(self.recorded, name);
+        let new = || Fields::of(&self.recorded.samples(name));
         self.fields.entry(name).or_insert_with(new)
     }
 
@@ -105,12 +110,42 @@ impl<'a> Noise<'a> {
                 return false;
             }
             (Some(field), _) => format!("{}/{field}", difference.path),
-            (_, [Some(one), Some(other)]) if may_be_time && group.counts_down([one, other]) => {
-                return false;
+            (_, [Some(one), Some(other)]) if difference.kind == Kind::Value => {
+                let field = self.fields(name).get(&difference.path);
+                let has_columns = field.is_some_and(|field| field.has_columns);
+                let stands_still =
+                    !has_columns && field.is_some_and(|field| field.origins.stand_still());
+                if may_be_time && group.counts_down([one, other]) && !stands_still
+                    || has_columns
+                        && !group.has_written_items(one)
+                        && !group.has_written_items(other)
+                {
+                    return false;
+                }
+                difference.path.clone()
             }
             _ => difference.path.clone(),
         };
-        self.fields(name).has_written_values_in(&path)
+        let has_field = self
+            .fields(name)
+            .within(&path)
+            .any(|(_, field)| field.holds_written_values());
+        has_field || difference.kind != Kind::Value && self.has_written_parts(name, &path)
+    }
+
+    /// Whether the texts or rows within a field hold written values beside others.
+    fn has_written_parts(&mut self, name: &'a str, path: &str) -> bool {
+        let within = self.fields(name).within(path);
+        let usual = within.filter(|(_, field)| field.origins.count >= DISTINCT_VALUES_MIN);
+        let paths = Vec::from_iter(usual.map(|(path, _)| path.to_owned()));
+        paths
+            .iter()
+            .any(|path| self.parts(name, path).has_written_values)
+    }
+
+    fn parts(&mut self, name: &'a str, path: &str) -> &Parts {
+        let new = || Parts::of(&self.recorded.samples(name), path);
+        self.ignored.learn_parts(name, path, new)
     }
 
     /// Processes differ in their hash orders anyway. An order that only another node has is more
@@ -147,9 +182,9 @@ impl<'a> Noise<'a> {
                     .fields(name)
                     .get(&difference.path)
                     .is_some_and(Field::is_constant);
-            let field = self.fields(name).get(&difference.path);
-            let places = field.map(Field::written_items).unwrap_or_default();
-            self.ignored.keep_items(name, &difference.path, places);
+            if difference.kind == Kind::Value {
+                self.parts(name, &difference.path);
+            }
             let scope = if is_constant { Scope::OneNode } else { scope };
             self.ignored
                 .learn(name, difference.path, difference.kind, scope);
@@ -161,9 +196,8 @@ impl<'a> Noise<'a> {
     /// choice.
     fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
         let is_choice = |(request, difference): &Found<'_>| {
-            let is_written = |side: &Option<&Json>| {
-                side.is_some_and(|side| !group.has_written_items(side).contains(&false))
-            };
+            let is_written =
+                |side: &Option<&Json>| side.is_some_and(|side| group.has_written_items(side));
             difference.kind == Kind::Value
                 && (difference.sides.iter().all(is_written)
                     || difference.have_own_words(group) == [true; 2])
@@ -235,20 +269,5 @@ impl<'a> Noise<'a> {
                 self.learn_from_dumps(group, [first, reads], Scope::Instances, is_other_node);
             }
         }
-    }
-
-    /// A value or an order that was learned, although the operations mostly decide it.
-    pub fn doubtful(&mut self) -> Option<(&'a str, String, Kind)> {
-        self.ignored
-            .entries()
-            .into_iter()
-            .find(|(name, path, kind)| {
-                let only_grows = self.grows.get(&(*name, path.clone())) == Some(&true);
-                self.fields(name).get(path).is_some_and(|field| match kind {
-                    Kind::Value => !only_grows && field.follows_operations(),
-                    Kind::Order => field.follows_writes(),
-                    Kind::Structure | Kind::Names => false,
-                })
-            })
     }
 }

@@ -363,6 +363,10 @@ impl Recorded {
             .partition_point(|begin| *begin < moment.index)
     }
 
+    pub fn has_held_clocks(&self) -> bool {
+        self.clock_steps > 0
+    }
+
     /// Whether a dump has this read.
     pub fn is_read(&self, request: &str) -> bool {
         self.responses.reads.contains_key(request)

@@ -19,6 +19,11 @@ pub(super) struct Responses {
     responses: FxHashSet<Arc<Json>>,
 }
 
+pub(super) fn response_to<'a>(reads: &'a Reads, read: &str) -> Option<&'a Json> {
+    let found = reads.iter().find(|(own, _)| **own == *read);
+    found.map(|(_, response)| &**response)
+}
+
 pub(super) fn is_refusal(response: &Json) -> bool {
     response
         .as_object()

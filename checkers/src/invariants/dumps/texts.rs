@@ -1,5 +1,7 @@
 //! Splits a text that holds several items, as `a,b`, `{a, b}` or `id=7 value=abc` do.
 
+/// A text or a list is judged by this many of its tokens or members.
+pub(super) const TOKENS_MAX: usize = 32;
 const SEPARATORS: &str = ",;|&{}[]()\"'";
 /// What follows a name, as in `members=a,b`.
 const SIGNS: [char; 2] = ['=', ':'];
@@ -26,10 +28,30 @@ pub(super) fn items(text: &str) -> Vec<&str> {
 }
 
 /// The runs of letters and digits.
-fn tokens(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn tokens(text: &str) -> impl Iterator<Item = &str> {
     let is_whole = is_binary(text);
     text.split(move |c: char| !is_whole && !c.is_alphanumeric())
         .filter(|token| !token.is_empty())
+}
+
+/// What is before, between and after the first tokens.
+pub(super) fn separators(text: &str) -> Vec<&str> {
+    let start = |token: &str| token.as_ptr().addr() - text.as_ptr().addr();
+    let (mut separators, mut end) = (Vec::new(), 0);
+    for token in tokens(text).take(TOKENS_MAX + 1) {
+        separators.push(&text[end..start(token)]);
+        end = start(token) + token.len();
+    }
+    separators.extend((separators.len() <= TOKENS_MAX).then(|| &text[end..]));
+    separators
+}
+
+/// Where a text has a whole word.
+pub(super) fn positions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
+    text.match_indices(word).map(|(at, _)| at).filter(|at| {
+        !text[..*at].ends_with(char::is_alphanumeric)
+            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
+    })
 }
 
 fn sorted<'t>(parts: impl IntoIterator<Item = &'t str>) -> Vec<&'t str> {

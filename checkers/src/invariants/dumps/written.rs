@@ -3,23 +3,15 @@
 use serde_json::Value as Json;
 
 use super::recorded::{Group, Operation};
-use super::texts;
+use super::texts::{self, TOKENS_MAX, positions};
 
 const WORD_BYTES_MIN: usize = 3;
-/// A text is judged by this many of its items.
-const ITEMS_MAX: usize = 16;
 /// A number within this share of a written one is taken for that.
 const CLOSE: f64 = 0.001;
 /// A smaller number is not taken for a lifetime.
 pub(super) const LIFETIME_MIN: f64 = 10.0;
-
-/// Where a text has a whole word.
-fn positions<'a>(text: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
-    text.match_indices(word).map(|(at, _)| at).filter(|at| {
-        !text[..*at].ends_with(char::is_alphanumeric)
-            && !text[at + word.len()..].starts_with(char::is_alphanumeric)
-    })
-}
+/// A lifetime that must outlast the run keeps at least this share during it.
+const LIFETIME_SHARE_MIN: f64 = 0.9;
 
 pub(super) fn text_of(value: &Json) -> Option<String> {
     match value {
@@ -71,16 +63,10 @@ impl Group {
     }
 
     /// Whether the group has written the value, or else each of the items that it joins.
-    pub fn has_written_items(&self, scalar: &Json) -> Vec<bool> {
-        let (is_whole, items) = (
-            self.has_written(scalar),
-            texts::items(scalar.as_str().unwrap_or_default()),
-        );
-        if is_whole || items.len() < 2 {
-            return vec![is_whole];
-        }
-        let first = items.into_iter().take(ITEMS_MAX);
-        first.map(|item| self.has_sent(item)).collect()
+    pub fn has_written_items(&self, scalar: &Json) -> bool {
+        let items = texts::items(scalar.as_str().unwrap_or_default());
+        let mut first = items.iter().take(TOKENS_MAX);
+        self.has_written(scalar) || items.len() > 1 && first.all(|item| self.has_sent(item))
     }
 
     pub fn has_written_word(&self, text: &str) -> bool {
@@ -103,6 +89,22 @@ impl Group {
         };
         let lower = values[usize::from(other < one)];
         one.max(other) >= LIFETIME_MIN && one.min(other) > 0.0 && !self.has_written(lower)
+    }
+
+    /// Whether a token may be what is left of a written lifetime.
+    pub fn may_be_left_of(&self, token: &str, written: &str) -> bool {
+        let (Ok(left), Ok(whole)) = (token.parse::<f64>(), written.parse::<f64>()) else {
+            return false;
+        };
+        whole >= LIFETIME_MIN && (whole / 2.0..whole).contains(&left) && !self.has_sent(token)
+    }
+
+    /// Whether a request has a number that may have counted down to this one.
+    pub fn has_little_more_than(&self, number: f64) -> bool {
+        let operations = self.operations.iter();
+        let tokens = operations.flat_map(|operation| texts::tokens(&operation.text));
+        let mut numbers = tokens.filter_map(|token| token.parse::<f64>().ok());
+        numbers.any(|written| (written * LIFETIME_SHARE_MIN..=written).contains(&number))
     }
 
     /// Whether a request has given about this value to a field of this name, as `"price": 3.5` does.
@@ -149,38 +151,11 @@ impl Group {
             .any(|word| self.has_written_word(word))
     }
 
-    /// Where the group has first written each of several words in a text.
-    pub fn words_written_at(&self, text: &Json) -> Vec<(usize, usize)> {
-        let mut words = self.words_in(text);
-        // The name of an operation may be a label in front of them.
-        words.truncate(ITEMS_MAX);
-        let names = self.operations.iter().map(|operation| &operation.name);
-        words.retain(|word| {
-            names
-                .clone()
-                .all(|name| positions(name, word).next().is_none())
-        });
-        let first = words.iter().filter(|_| words.len() > 1);
-        first
-            .filter_map(|word| self.written_at(&(*word).into()))
-            .collect()
-    }
-
-    /// Where the group has first written the newest of the words in a value.
-    pub fn written_at(&self, value: &Json) -> Option<(usize, usize)> {
-        match value {
-            Json::Array(items) => items.iter().filter_map(|item| self.written_at(item)).max(),
-            Json::Object(fields) => fields
-                .values()
-                .filter_map(|field| self.written_at(field))
-                .max(),
-            Json::String(word) if self.has_written_word(word) => {
-                let mut operations = self.operations.iter().enumerate();
-                operations.find_map(|(at, operation)| {
-                    Some((at, positions(&operation.text, word).next()?))
-                })
-            }
-            _ => None,
-        }
+    /// The operation that has first written the text, and the place in it.
+    pub fn written_at(&self, text: &str) -> Option<(usize, usize)> {
+        let mut operations = self.operations.iter().enumerate();
+        let first = operations
+            .find_map(|(at, operation)| Some((at, positions(&operation.text, text).next()?)));
+        first.filter(|_| self.has_sent(text))
     }
 }

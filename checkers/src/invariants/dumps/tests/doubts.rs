@@ -87,6 +87,58 @@ fn an_id_may_be_given_again_after_a_restart_only_if_it_was_freed() {
 }
 
 #[test]
+fn a_group_may_get_its_own_freed_id_again() {
+    let (gone, item) = (json!({ ERROR: "404" }), json!("item"));
+    let dump = |older: &Json| json!({ "GET {id#0}": item, "GET {id#1}": older });
+    // The reference instance gives the ids 7 and `second`.
+    for (second, older, expected) in [
+        (8, &gone, "unknown"),
+        (8, &json!("old"), DIFFERS),
+        (7, &gone, DIFFERS),
+    ] {
+        let mut history = History::new(Json::Null, json!([]));
+        let sent = json!({ COPY: null, SENT: { "GET {id#0}": "GET 7", "GET {id#1}": "GET 7" } });
+        history.op(OpType::Ok, json!(7)).op(OpType::Ok, json!(7));
+        history.call("n1", DUMP, sent, (OpType::Ok, dump(&item)));
+        let position = Position {
+            operations: 2,
+            clock_steps: 0,
+        };
+        let replay = Replay {
+            group: "g1".to_owned(),
+            responses: [7, second].map(|id| value(&json!([id])).unwrap()).into(),
+            dumps: vec![(position, value(&dump(older)).unwrap())],
+            ..Replay::default()
+        };
+        for _ in 0..INSTANCES_MIN {
+            history.event(REFERENCE, replay.clone().into_value());
+        }
+        assert_eq!(history.verdict(), expected, "{second} {older}");
+    }
+}
+
+#[test]
+fn an_operation_of_unknown_outcome_may_have_got_a_freed_id() {
+    for (shown, expected) in [("newer", "unknown"), ("older", CHANGED)] {
+        let mut history = History::new(Json::Null, json!([]));
+        let read = |history: &mut History, response: Json| {
+            let sent = json!({ COPY: null, SENT: { READ: "GET 7" } });
+            history.call("n1", DUMP, sent, (OpType::Ok, json!({ READ: response })));
+        };
+        history.call("n1", "ADD", json!("ADD older"), (OpType::Ok, json!([7])));
+        read(&mut history, Json::Null);
+        let other = history.0.len();
+        history.call("n1", "ADD", json!("ADD newer"), (OpType::Info, Json::Null));
+        for op in &mut history.0[other..] {
+            op.key = Some(Value::str("g2"));
+        }
+        read(&mut history, json!(shown));
+        history.instances(6, &[json!(7)], &[(1, Json::Null)]);
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
 fn an_error_that_ends_once_the_store_serves_is_no_response() {
     let loading = json!({ ERROR: "400 loading" });
     for (comes_again, expected) in [(false, "unknown"), (true, CHANGED)] {

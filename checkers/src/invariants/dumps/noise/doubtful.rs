@@ -1,0 +1,86 @@
+//! Finds what was learned as noise although data may be at stake.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Noise;
+use crate::dumps::doubts::Doubt;
+use crate::dumps::fields::{CONSTANT_SAMPLES_MIN, Field};
+use crate::dumps::ignored::Kind;
+use crate::dumps::names::GROUP;
+use crate::dumps::orders::{Order, Orders};
+use crate::dumps::samples::DISTINCT_VALUES_MIN;
+use crate::dumps::texts;
+
+impl<'a> Noise<'a> {
+    /// Each learned order, with its request and its path.
+    pub fn orders(&self) -> impl Iterator<Item = (&'a str, String, Orders<'a>)> {
+        let entries = self.ignored.entries().into_iter();
+        let orders = entries.filter(|(.., kind)| *kind == Kind::Order);
+        orders.map(|(name, path, _)| {
+            let orders = Orders::of(self.recorded, name, &path);
+            (name, path, orders)
+        })
+    }
+
+    /// A value or an order that was learned, although data may be at stake.
+    pub fn doubtful(&mut self) -> Option<(&'a str, String, Doubt)> {
+        let mut entries = self.ignored.entries().into_iter();
+        let of_value = entries.find_map(|(name, path, kind)| {
+            let doubt = match kind {
+                Kind::Value => self.about_value(name, &path)?,
+                Kind::Structure if self.recorded.is_read(name) => {
+                    let mut within = self.fields(name).within(&path);
+                    let follows = within.any(|(_, field)| field.follows_operations());
+                    follows.then_some(Doubt::FollowsOperations)?
+                }
+                _ => return None,
+            };
+            Some((name, path, doubt))
+        });
+        of_value.or_else(|| {
+            let (name, path, _) = self
+                .orders()
+                .find(|(.., orders)| orders.order() == Order::Decided)?;
+            Some((name, path, Doubt::OrderFollowsOperations))
+        })
+    }
+
+    fn about_value(&mut self, name: &'a str, path: &str) -> Option<Doubt> {
+        let only_grows = self.grows.get(&(name, path.to_owned())) == Some(&true);
+        let follows = self
+            .fields(name)
+            .get(path)
+            .is_some_and(Field::follows_operations);
+        let (_, parts) = self.ignored.parts(name).find(|(own, _)| *own == path)?;
+        if !only_grows && (follows || parts.has_unsteady_place()) {
+            return Some(Doubt::FollowsOperations);
+        }
+        let is_encoded = self.recorded.is_read(name)
+            && (parts.has_encoded_data() || parts.has_long_tokens() && !self.shows_values());
+        is_encoded.then_some(Doubt::IsEncoded)
+    }
+
+    /// Whether the compared parts of the dumps show more than which data exists, if there is more.
+    fn shows_values(&self) -> bool {
+        let (mut requests, mut responses) = (BTreeSet::new(), BTreeMap::<&str, BTreeSet<_>>::new());
+        for group in self.recorded.groups.values() {
+            let texts = group.operations.iter().map(|operation| &operation.text);
+            let texts = texts.filter(|text| texts::tokens(text).all(|token| group.has_sent(token)));
+            requests.extend(texts.map(|text| text.replace(&group.name, GROUP)));
+            for (read, response) in group.dumps.last().into_iter().flat_map(|dump| &dump.reads) {
+                let forms = responses.entry(read).or_default();
+                forms.insert(self.ignored.compared_text(group, read, response));
+                if forms.len() >= DISTINCT_VALUES_MIN
+                    || self
+                        .ignored
+                        .parts(read)
+                        .any(|(_, parts)| parts.has_steady_place())
+                {
+                    return true;
+                }
+            }
+        }
+        let groups = self.recorded.groups.len();
+        groups < CONSTANT_SAMPLES_MIN || requests.len() < groups
+    }
+}
