@@ -211,7 +211,8 @@ impl Check {
     #[doc(hidden)]
     pub fn unclear_results(&self) -> Option<&[Value]> {
         let fits = (self.rejected).are_exceptions(self.observations, self.updates.are_amounts);
-        fits.then_some(&self.rejected.unclear)
+        let lacks_steps = self.requests.as_ref().is_some_and(Requests::lack_steps);
+        (fits || lacks_steps && self.contradiction.is_none()).then_some(&self.rejected.unclear)
     }
 
     /// Records that `lines` lines of the history could not be read.
@@ -275,26 +276,13 @@ impl Check {
     /// Judges an event under its client's name, and with the steps and the mark of its invocation.
     #[inline(never)]
     fn judge_completed(&mut self, call: CallId, op: &Op) -> Result<(), OpError> {
-        let requests = self
-            .requests
-            .as_ref()
-            .filter(|_| self.rejected.are_all_judged);
-        if let Some(value) =
-            requests.and_then(|requests| requests.with_other_keys(call.process, op))
-            && let Some(finding) = self.rejected.judge(op, true)
-        {
-            self.contradiction.get_or_insert(finding);
-            return self.judge_completed(
-                call,
-                &Op {
-                    kind: OpType::Info,
-                    value,
-                    ..op.clone()
-                },
-            );
-        }
-        let requests = self.requests.as_mut();
-        let filled = requests.map_or(Ok(None), |requests| requests.pass(call.process, op))?;
+        let filled = match &mut self.requests {
+            Some(requests) if self.rejected.are_all_judged => {
+                requests.pass_any(call.process, op)?
+            }
+            Some(requests) => requests.pass(call.process, op)?,
+            None => None,
+        };
         let op = filled.as_ref().unwrap_or(op);
         let is_final = !self.finals.is_empty() && self.finals.remove(&call.number) || op.is_final;
         if is_final && op.kind == OpType::Invoke {
@@ -387,7 +375,10 @@ impl Check {
         if let Some(foresight) = self.foresight {
             foresight.conclude(&mut report);
         }
-        if let Some(finding) = self.contradiction {
+        let incomplete = self
+            .requests
+            .and_then(|requests| requests.conclude(&mut report));
+        if let Some(finding) = self.contradiction.or(incomplete) {
             foresight::convict(&mut report, finding, false, |_| true);
             report.figures.remove("strongest_standing");
         }

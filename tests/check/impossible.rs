@@ -125,3 +125,72 @@ fn a_response_for_another_key_is_a_violation() {
     );
     expect(&[], &history(["YQ=="; 3]), 0, "valid");
 }
+
+/// The calls follow one another.
+fn in_turn(calls: &[serde_json::Value]) -> String {
+    let line = |(number, call): (usize, &serde_json::Value)| {
+        let mut call = call.clone();
+        call["client"] = json!(number % 2);
+        (call["start"], call["end"]) = (json!(10 * number), json!(10 * number + 5));
+        format!("{call}\n")
+    };
+    calls.iter().enumerate().map(line).collect()
+}
+
+#[test]
+fn a_key_cannot_be_found_without_a_value_unless_none_was_written() {
+    let put = |value: Option<u8>| json!({ "op": "put", "key": "a", "value": value });
+    let get = |key: &str, result: Option<u8>, found: bool| json!({ "op": "get", "key": key, "result": result, "found": found });
+    let mut calls = vec![
+        put(Some(1)),
+        get("a", Some(1), true),
+        put(None),
+        get("a", None, true),
+    ];
+    expect(&[], &in_turn(&calls), 0, "valid");
+    calls.push(get("b", None, true));
+    expect(&[], &in_turn(&calls), 2, "valid with --map 'ignore=found'");
+    expect(&["--map", "ignore=found"], &in_turn(&calls), 0, "valid");
+    expect(
+        &["--map", "found=found"],
+        &in_turn(&calls),
+        1,
+        "Impossible result",
+    );
+    calls.push(get("c", None, false));
+    expect(&[], &in_turn(&calls), 1, "Impossible result");
+}
+
+#[test]
+fn a_write_that_does_not_repeat_its_argument_is_judged_in_each_reading() {
+    let put = |value: u8, result: i8| json!({ "op": "put", "value": value, "result": result });
+    let history = |last: i8, read: u8| {
+        in_turn(&[
+            put(5, 5),
+            put(6, 6),
+            put(7, last),
+            json!({ "op": "get", "result": read }),
+        ])
+    };
+    expect(&[], &history(7, 7), 0, "valid");
+    expect(&[], &history(77, 7), 2, "valid with --map 'void=put'");
+    expect(
+        &["--map", "result=result"],
+        &history(77, 7),
+        1,
+        "can never return 77",
+    );
+    expect(&[], &history(-1, 6), 2, "result:-1=info");
+    expect(&[], &history(77, 5), 1, "VIOLATION");
+}
+
+#[test]
+fn a_flag_within_ok_is_the_result() {
+    for (is_there, exit, said) in [(true, 0, "valid"), (false, 1, "Stale read")] {
+        let calls = [
+            json!({ "op": "add", "value": 1, "result": { "Ok": null } }),
+            json!({ "op": "contains", "value": 1, "result": { "Ok": is_there } }),
+        ];
+        expect(&[], &in_turn(&calls), exit, said);
+    }
+}

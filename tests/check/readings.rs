@@ -123,15 +123,38 @@ fn a_transaction_is_answered_step_by_step_or_only_acknowledged() {
     expect(
         &[],
         &history(append, r#"[["r",2,[]]]"#),
-        254,
+        2,
         "lacks the requested step",
     );
     expect(
         &[],
         &history("[]", r#"[["r",1,[]]]"#),
-        254,
-        "lacks the requested step",
+        2,
+        "may leave out such steps",
     );
+}
+
+#[test]
+fn a_response_must_have_the_steps_that_other_responses_have() {
+    let (first, read) = (r#"[["append",1,5]]"#, r#"[["r",1,null]]"#);
+    for (request, response, exit) in [
+        (
+            r#"[["append",1,6],["append",2,7]]"#,
+            r#"[["append",1,6]]"#,
+            1,
+        ),
+        (r#"[["append",1,6]]"#, r#"[["append",1,7]]"#, 1),
+        (read, r#"[["r",2,[]]]"#, 1),
+        // No response shows how this client logs a read that finds nothing.
+        (r#"[["append",1,6],["r",2,null]]"#, r#"[["append",1,6]]"#, 2),
+    ] {
+        let history = events(&[
+            (0, "txn", first, first),
+            (1, "txn", read, r#"[["r",1,[5]]]"#),
+            (0, "txn", request, response),
+        ]);
+        expect(&[], &history, exit, "lacks the requested step");
+    }
 }
 
 #[test]

@@ -139,7 +139,7 @@ fn a_wrong_answer_never_passes() {
                 r#""op":"txn","value":[["r","x",null]],"result":[["r","y",[1]]]"#,
             ],
             1,
-            "can never return",
+            "lacks the requested step",
         ),
     ] {
         expect(&[], &calls(history), exit, said);

@@ -412,6 +412,17 @@ fn the_values_of_a_field_can_outweigh_its_name() {
         expect(&[], &with_objects(name, words, false), 0, "valid");
         expect(&[], &with_objects(name, ["n1", "n2"], true), 1, "VIOLATION");
     }
+    for (name, exit, said) in [("region", 2, "key=region"), ("node", 1, "VIOLATION")] {
+        let history = with_objects(name, ["1", "2"], true)
+            .replace("\"1\"", "1")
+            .replace("\"2\"", "2");
+        expect(
+            &[],
+            &String::from_iter(history.split_inclusive('\n').take(4)),
+            exit,
+            said,
+        );
+    }
     let as_node = ["--map", "node=node"];
     expect(
         &as_node,

@@ -9,7 +9,7 @@ use crate::formats::lexicon::Usage;
 use crate::formats::map::result_in;
 use crate::{Op, OpType, Value};
 
-fn finding(op: &Op, what: &str) -> Finding {
+pub(super) fn finding(op: &Op, what: &str) -> Finding {
     let at = Moment::of(op);
     let summary = format!(
         "the `{}` of process {} succeeded {at}, {what}",

@@ -1,9 +1,12 @@
 //! Compares the answer of a transaction with its request. Checkers take the steps from the answer,
 //! so a step that the answer drops or alters would go unchecked.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use rustc_hash::FxHashMap;
 
-use super::OpError;
+use super::report::{Finding, Report};
+use super::{OpError, contradictions};
 use crate::formats::lexicon::Meaning;
 use crate::history::value::{MicroF, MicroOp, MicroOps, MicroValue};
 use crate::{Op, OpType, Value};
@@ -11,12 +14,19 @@ use crate::{Op, OpType, Value};
 /// Longer transactions are compared only in order, to keep the work linear.
 const ANY_ORDER_STEPS_MAX: usize = 1000;
 
+/// The function of a step, and whether it may be a read that has found nothing.
+type Kind = (String, bool);
+
 /// The pending transaction of each process.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     open: FxHashMap<i64, Request>,
     /// The allocations of finished requests.
     spare: Vec<Vec<MicroOp>>,
+    /// The kinds of steps in complete answers.
+    answered: BTreeSet<Kind>,
+    /// The first answer that lacks a step of each kind. `None` is for a step that may be optional.
+    lacking: BTreeMap<Option<Kind>, Finding>,
 }
 
 #[derive(Debug)]
@@ -77,31 +87,70 @@ impl Requests {
         passed
     }
 
-    /// The pending request of the process, if this answer has the same steps, but for other keys.
-    pub fn with_other_keys(&self, process: i64, op: &Op) -> Option<Value> {
-        let request = self
-            .open
-            .get(&process)
-            .filter(|_| op.kind == OpType::Ok)?
-            .unpacked();
-        let answer = op.value.clone().unpacked();
-        let (asked, told) = (request.as_items()?, answer.as_items()?);
-        let part = |step: &'_ Value, at: usize| step.as_items()?.get(at).cloned();
-        let is_alike = asked.len() == told.len()
-            && asked
-                .iter()
-                .zip(told)
-                .all(|(a, b)| part(a, 0) == part(b, 0));
-        let is_missing = |step: &Value| {
-            part(step, 1).is_some_and(|key| {
-                !key.is_nil()
-                    && told
-                        .iter()
-                        .all(|other| part(other, 1).as_ref() != Some(&key))
-            })
+    /// Like [`Requests::pass`], but an answer that lacks a step gives an unknown outcome, and is
+    /// [judged](Requests::conclude) at the end.
+    pub fn pass_any(&mut self, process: i64, op: &Op) -> Result<Option<Op>, OpError> {
+        let request = self.open.get(&process).filter(|_| op.kind == OpType::Ok);
+        let (request, answer) = (request.map(Request::unpacked), op.value.clone().unpacked());
+        let passed = self.pass(process, op);
+        let (Some(Value::List(asked)), Some(told)) = (request, answer.as_items()) else {
+            return passed;
         };
-        (is_alike && asked.len() <= ANY_ORDER_STEPS_MAX && asked.iter().any(is_missing))
-            .then(|| request.clone())
+        let Err(error) = passed else {
+            self.answered.extend(
+                told.iter()
+                    .flat_map(|step| [kind(step, false), kind(step, is_empty(step))]),
+            );
+            return passed;
+        };
+        if let Some(step) = first_missing(&asked, told) {
+            let is_replaced = asked.len() == told.len();
+            let key = |step: &Value| {
+                step.as_items()
+                    .map(|parts| parts.iter().take(2).cloned().collect::<Vec<_>>())
+            };
+            // A client may list only the last write or the first read of a key.
+            let may_be_merged = !is_replaced
+                && kind(step, false).0 != "append"
+                && told.iter().any(|other| key(other) == key(step));
+            let needed = kind(step, !is_replaced && reads(step));
+            self.lacking
+                .entry((!may_be_merged).then_some(needed))
+                .or_insert_with(|| {
+                    let what = format!("but its response {answer} lacks the requested step {step}");
+                    contradictions::finding(op, &what)
+                });
+            return Ok(Some(Op {
+                kind: OpType::Info,
+                value: Value::List(asked),
+                ..op.clone()
+            }));
+        }
+        Err(error)
+    }
+
+    pub fn lack_steps(&self) -> bool {
+        !self.lacking.is_empty()
+    }
+
+    /// An answer that lacks a step is a violation if others have such steps. Otherwise the client
+    /// may always leave them out.
+    pub fn conclude(self, report: &mut Report) -> Option<Finding> {
+        let mut lacking = Vec::from_iter(self.lacking);
+        let is_usual = |kind: &Option<Kind>| {
+            kind.as_ref()
+                .is_some_and(|kind| self.answered.contains(kind))
+        };
+        lacking.sort_by_key(|(kind, _)| is_usual(kind));
+        let (kind, finding) = lacking.pop()?;
+        if is_usual(&kind) {
+            return Some(finding);
+        }
+        report.doubt(format!(
+            "{}; the client may leave out such steps, so log each step of a request in its response",
+            finding.summary
+        ));
+        None
     }
 
     fn request(&mut self, value: &Value) -> Request {
@@ -120,6 +169,33 @@ impl Requests {
 
 fn is_read(f: &Value) -> bool {
     matches!(f.as_name(), Some("r" | "read"))
+}
+
+fn reads(step: &Value) -> bool {
+    step.as_items()
+        .and_then(<[Value]>::first)
+        .is_some_and(is_read)
+}
+
+fn is_empty(step: &Value) -> bool {
+    let found = step.as_items().and_then(|parts| parts.get(2));
+    reads(step) && found.is_none_or(|found| found.is_nil() || found.as_items() == Some(&[]))
+}
+
+fn kind(step: &Value, is_empty: bool) -> Kind {
+    let f = step.as_items().and_then(|parts| parts.first()?.as_name());
+    (f.unwrap_or_default().to_owned(), is_empty)
+}
+
+fn first_missing<'a>(asked: &'a [Value], told: &[Value]) -> Option<&'a Value> {
+    let mut rest = told.iter();
+    asked.iter().find(|step| {
+        if told.len() > ANY_ORDER_STEPS_MAX {
+            !rest.any(|told| answers(step, told))
+        } else {
+            !told.iter().any(|told| answers(step, told))
+        }
+    })
 }
 
 /// Whether a step of the answer is the requested step. The answer fills in whatever is nil.
@@ -143,11 +219,6 @@ fn answers(asked: &Value, answer: &Value) -> bool {
 #[cold]
 fn compare(request: &Value, op: &Op) -> Result<Option<Op>, OpError> {
     let asked = request.as_items().unwrap_or_default();
-    let reads = |step: &Value| {
-        step.as_items()
-            .and_then(<[Value]>::first)
-            .is_some_and(is_read)
-    };
     let is_bare = matches!(op.value, Value::Nil | Value::Bool(true))
         || op.value.as_name().and_then(Meaning::of) == Some(Meaning::Ok);
     if is_bare && !asked.is_empty() {
@@ -168,12 +239,7 @@ fn compare(request: &Value, op: &Op) -> Result<Option<Op>, OpError> {
     let Some(told) = answer.as_items() else {
         return Ok(None);
     };
-    let mut rest = told.iter();
-    let is_missing = |step: &&Value| match told.len() > ANY_ORDER_STEPS_MAX {
-        true => !rest.any(|told| answers(step, told)),
-        false => !told.iter().any(|told| answers(step, told)),
-    };
-    asked.iter().find(is_missing).map_or(Ok(None), |step| {
+    first_missing(asked, told).map_or(Ok(None), |step| {
         let problem = format!("the response {answer} lacks the requested step {step}");
         Err(OpError::new(
             op,

@@ -14,6 +14,7 @@ mod failures;
 mod functions;
 mod guesses;
 mod habits;
+mod impossible;
 mod keys;
 mod leftovers;
 mod omitted;
@@ -47,6 +48,7 @@ use calls::{Call, Calls};
 use clock::Clock;
 use data::Data;
 use habits::Habits;
+use impossible::Impossible;
 use leftovers::Gaps;
 use refusal::Settled;
 use roles::Roles;
@@ -149,6 +151,7 @@ pub(super) struct Layout {
     calls: Calls,
     habits: Vec<Habits>,
     zeros: Zeros,
+    impossible: Impossible,
     clock: Clock,
     events: Sequence,
 }
@@ -185,6 +188,7 @@ impl Layout {
         let mut layout = Layout {
             habits,
             zeros: Zeros::default(),
+            impossible: Impossible::default(),
             events: Sequence::of(&table, &roles, &clock, &mut calls)?,
             table,
             roles,
@@ -205,6 +209,7 @@ impl Layout {
             .rivals
             .extend(wrapped::rivals(&layout.data(), &layout.calls));
         layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
+        layout.impossible = Impossible::find(&layout.data(), &layout.calls, &mut guesses.rivals);
         layout.describe(guesses);
         Ok(layout)
     }
@@ -362,8 +367,11 @@ impl Layout {
                 .flatten(),
             ..Op::default()
         };
-        if let Some(key) = keys::of_other_request(fields, &call).filter(|_| kind == OpType::Ok) {
-            op.mark_contradiction(key);
+        if kind == OpType::Ok
+            && let Some(part) = keys::of_other_request(fields, &call)
+                .or_else(|| self.impossible.in_response(&data, &call))
+        {
+            op.mark_contradiction(part);
         }
         Ok((row, op))
     }

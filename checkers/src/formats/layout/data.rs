@@ -281,6 +281,7 @@ impl Data<'_> {
                 Ok(swaps::success_that_found(result.into_owned()))
             }
             (_, Some(flag), _) => Ok(Value::Bool(flag)),
+            _ if self.broken_echo(call).is_some() => Ok(argument.clone()),
             (_, _, Some((_, result)))
                 if self.table.map.answers_flag(&function.name) && result.as_int().is_some() =>
             {
@@ -325,7 +326,7 @@ impl Data<'_> {
     }
 
     /// A result that is more than a flag or a status.
-    fn telling_result(&self, call: &Call) -> Option<(Col, Cow<'_, Value>)> {
+    pub fn telling_result(&self, call: &Call) -> Option<(Col, Cow<'_, Value>)> {
         let (column, result) = self.field(call.answered()?, Role::Result).ok()??;
         let is_telling = !matches!(*result, Value::Bool(_)) && !self.is_void(call, &result, column);
         is_telling.then_some((column, result))

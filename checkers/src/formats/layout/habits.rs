@@ -23,6 +23,9 @@ pub(super) struct Habits {
     /// How many results are a number other than zero, and how many of these equal their amount.
     numbers: usize,
     echoes: usize,
+    /// How many results of any type repeat their argument, and how many others are not zero.
+    repeats: usize,
+    news: usize,
     /// Whether it is a write that answers with values of the store. The registry then finds out
     /// what they mean.
     pub answers_values: bool,
@@ -36,6 +39,11 @@ pub(super) struct Habits {
 const ECHOES_MIN: usize = 3;
 
 impl Habits {
+    /// Results of 0 and 1 alone may be counts.
+    pub fn mostly_repeats(&self) -> bool {
+        self.has_other_than_counts && self.repeats >= self.news.max(1)
+    }
+
     pub fn may_answer_totals(&self) -> bool {
         self.numbers > self.echoes || (1..ECHOES_MIN).contains(&self.echoes)
     }
@@ -57,9 +65,13 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
             habits.has_result_field = true;
             habits.has_results |= !is_zero(&result);
             habits.has_other_than_counts |= !is_zero(&result) && *result != Value::Int(1);
+            let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
+            if !is_zero(&result) && !matches!(*result, Value::Bool(_)) {
+                habits.repeats += usize::from(argument == Some(&*result));
+                habits.news += usize::from(argument != Some(&*result));
+            }
             if let Some(number) = result.as_int().filter(|number| *number != 0) {
-                let amount = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
-                let amount = amount.and_then(Value::as_int).unwrap_or(left_out);
+                let amount = argument.and_then(Value::as_int).unwrap_or(left_out);
                 habits.numbers += 1;
                 habits.echoes += usize::from(amount == number);
             }

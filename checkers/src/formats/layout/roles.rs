@@ -331,11 +331,11 @@ impl Roles {
         {
             return Some(Role::Result);
         }
-        // Beside other variants, `{"Ok": true}` is one too, and no object with a flag.
-        let is_beside_results = column
-            .parent
-            .is_some_and(|it| self.of[it] == Some(Role::Result));
-        if name == "Ok" && is_beside_results && table.is_only_member(at) {
+        // Without other members, `{"Ok": true}` is a variant too, and no object with a flag.
+        let is_in_result = column.parent.is_some_and(|parent| {
+            self.of[parent] == Some(Role::Result) || Role::Result.fits(&table.columns[parent].name)
+        });
+        if name == "Ok" && is_in_result && table.is_only_member(at) {
             return Some(Role::Result);
         }
         let fitting = |roles: &[Role]| roles.iter().copied().find(|role| role.fits(name));

@@ -64,7 +64,7 @@ impl Data<'_> {
     }
 
     /// Whether the record has no field with these roles, not even one that is null.
-    fn lacks(&self, row: Option<Row>, roles: &[Role]) -> bool {
+    pub fn lacks(&self, row: Option<Row>, roles: &[Role]) -> bool {
         let has_role = |at| self.roles.of(at).is_some_and(|role| roles.contains(&role));
         row.is_some_and(|row| !self.table.cells(row).any(|(at, _)| has_role(at)))
     }
@@ -73,7 +73,7 @@ impl Data<'_> {
         self.lacks(call.asked(), &[Role::Value, Role::New])
     }
 
-    fn has_found(&self, call: &Call) -> bool {
+    pub fn has_found(&self, call: &Call) -> bool {
         self.usage(call) == Usage::Reads
             && call.outcome == Meaning::Ok
             && self.flag(call) == Some(true)
@@ -105,7 +105,7 @@ impl Data<'_> {
     }
 
     /// The value that a call wrote or read.
-    fn stored(&self, call: &Call) -> Option<Value> {
+    pub fn stored(&self, call: &Call) -> Option<Value> {
         let value = match self.usage(call) {
             Usage::Reads if call.outcome == Meaning::Ok => self.result(call, &Value::Nil).ok(),
             Usage::Writes => self.argument(call).ok(),

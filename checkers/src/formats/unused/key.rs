@@ -22,7 +22,8 @@ const READS_AGAINST_NAME_MIN: usize = 8;
 /// What the values of one field have shown in requests.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// Whether a name that is usually incidental may name the object, as an array's index does.
+    /// Whether a name that is usually incidental may name the object, as an array's index or a
+    /// shard's region does.
     is_place: bool,
     /// Whether its name says that it is something else than a key.
     has_other_meaning: bool,
@@ -71,8 +72,8 @@ pub(crate) fn names_key(text: &str) -> bool {
 
 impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
-        const PLACES: [&str; 6] = ["index", "idx", "i", "addr", "address", "line"];
-        let is_place = PLACES.contains(&&*lexicon::plain(name));
+        const PLACES: &str = "index idx i addr address line region zone";
+        let is_place = PLACES.split(' ').any(|place| place == lexicon::plain(name));
         // `served_by` names whoever has answered.
         let words = lexicon::words(name);
         let is_agent = matches!(words.as_slice(), [.., _, last] if last == "by");
@@ -159,7 +160,7 @@ impl Requests {
             let may_accuse = self.count == calls
                 && (are_used_as_keys || are_keys && !has_key)
                 && !self.has_sentences
-                && !self.is_place
+                && (are_keys || !self.is_place)
                 && !file.has_keys_in_values;
             [
                 self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place,
