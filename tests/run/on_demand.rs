@@ -16,6 +16,7 @@ pub const TESTS: &[Test] = tests![
     [slow]
     the_binary_writes_the_pytest_fixture,
     only_a_failed_test_of_pytest_is_a_violation,
+    the_plugin_reports_errors_that_pytest_does_not_print,
     parallel_tests_take_turns_with_the_fixture,
     a_fault_of_a_modules_fixture_lasts_through_its_tests,
     a_test_ends_no_fault_of_a_parallel_test,
@@ -76,6 +77,27 @@ fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
         fs::write(lab.path("test_a.py"), test).unwrap();
         let pytest = format!("pytest {options} test_a.py");
         expect(&script(&lab, &[PLAIN], &pytest), exit, said);
+    }
+    Ok(())
+}
+
+fn the_plugin_reports_errors_that_pytest_does_not_print() -> Outcome {
+    const WRONG_SCOPE: &str = "import pytest
+@pytest.fixture(scope='module')
+def seeded(cluster): pass
+def test_a(seeded): pass
+";
+    let lab = real::lab(&["pytest"])?;
+    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
+    let with_failure = format!("{WRONG_SCOPE}def test_b(): assert 0");
+    for (test, exit, said) in [
+        (WRONG_SCOPE, 4, "ScopeMismatch"),
+        ("def test_a(cluster): cluster.leader(typo=1)", 4, "typo"),
+        (&with_failure, 1, "failed a test command"),
+    ] {
+        fs::write(lab.path("test_a.py"), test).unwrap();
+        let pytest = "pytest -p no:faultbench -qq --tb=no -rN test_a.py";
+        expect(&script(&lab, &[PLAIN], pytest), exit, said);
     }
     Ok(())
 }

@@ -13,6 +13,10 @@ const INTERNAL: &str = "had an internal error";
 const BROKEN: &str = "has an error in its own code";
 const SKIPPED: &str = "skipped all its tests";
 const UNFINISHED: &str = "did not get through its tests";
+const UNNAMED: &str = "had errors in its fixtures, and printed no reason for them";
+
+/// How the last line of faultbench's plugin begins if all failures lie in the tests themselves.
+const OF_PLUGIN: &str = "faultbench: the tests have only errors of their own";
 
 /// A wrapper such as `make` adds a line to the last words of a tool.
 const LAST_LINES: usize = 3;
@@ -93,12 +97,14 @@ pub(super) fn find_in_success(output: &str) -> Option<&'static str> {
 /// command is a test program, and `output` is the end of what it has printed.
 pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static str> {
     let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
-    if has_only_own_errors(&lines) {
+    let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
+    if last.iter().any(|line| line.starts_with(OF_PLUGIN)) || has_only_own_errors(&lines) {
         return Some(BROKEN);
     } else if lines.iter().any(|line| reports_failed_test(line)) {
         return None;
+    } else if has_only_unnamed_errors(&lines) {
+        return Some(UNNAMED);
     }
-    let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
     // A script of a shell may run other tools too, which would have printed something.
     let is_named = |word: &String| {
         is_pytest(word) || lines.is_empty() && word.split_whitespace().any(is_pytest)
@@ -178,6 +184,19 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
     };
     let are_own_kinds = raised.len() >= listed.len() && raised.iter().all(is_own_kind);
     is_whole && !listed.is_empty() && (are_own_kinds || listed.into_iter().all(is_own))
+}
+
+/// Whether pytest shows no more than its progress, as in `..E [100%]`, with errors and no failures.
+fn has_only_unnamed_errors(lines: &[&str]) -> bool {
+    let progress = lines.iter().filter(|line| line.ends_with("%]"));
+    let marks = String::from_iter(
+        progress.filter_map(|line| line.rsplit_once('[')?.0.split_whitespace().last()),
+    );
+    marks.contains('E')
+        && marks.chars().all(|mark| ".sxXE".contains(mark))
+        && !lines
+            .iter()
+            .any(|line| line.starts_with("ERROR ") || line.starts_with("E "))
 }
 
 fn is_number(text: &str) -> bool {
@@ -291,6 +310,7 @@ mod tests {
                 NOT_LOADED,
             ),
             ("pytest", 1, no_fixture, NOT_LOADED),
+            ("pytest -qq", 1, "..E    [100%]", UNNAMED),
             ("sh", 127, "sh: 1: pytset: not found", NO_PROGRAM),
             (
                 "python3 -m pytest",
@@ -367,6 +387,7 @@ mod tests {
             ("sh", 1, ""),
             ("sh", 4, "wrote 7, read 6"),
             ("pytest", 1, ""),
+            ("pytest -qq", 1, "F.E    [100%]"),
             (
                 "pytest",
                 1,

@@ -1,23 +1,40 @@
-"""Gives pytest the fixture `cluster`."""
+"""Gives pytest the fixture `cluster`, and tells faultbench if only the tests themselves are wrong."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+import re
+from collections.abc import Generator, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 import pytest
 
-from faultbench import Cluster, Fault, _before_start, _started
+from faultbench import Cluster, Fault, Node, _before_start, _started
 
-__all__ = ["cluster", "pytest_fixture_setup", "pytest_runtest_protocol"]
+__all__ = [
+    "cluster",
+    "pytest_fixture_setup",
+    "pytest_runtest_logreport",
+    "pytest_runtest_makereport",
+    "pytest_runtest_protocol",
+    "pytest_sessionfinish",
+    "pytest_unconfigure",
+]
+
+# No store can cause these errors.
+_OWN_KINDS = (ImportError, NameError, SyntaxError, FileNotFoundError, PermissionError, pytest.FixtureLookupError)
+_WRONG_CALL = re.compile(r"\(\) (got an unexpected keyword|got multiple values|missing \d+ required|takes )")
+_OF_PYTEST = ("ScopeMismatch", "async def functions")
+_OWN_OBJECTS = ("module ", *(f"'{kind.__name__}' object" for kind in (Cluster, Fault, Node)))
 
 # For each test or fixture that has the cluster, the faults that it holds.
 _holders: dict[object, list[Fault]] = {}
 # All entries are the same open file, which is locked until the last one is removed.
 _locks: list[IO[str]] = []
+# For each failure that lies in the tests themselves, its place and its error.
+_own_errors: list[str] = []
 
 
 @contextmanager
@@ -98,3 +115,44 @@ def cluster() -> Iterator[Cluster]:
     """faultbench's cluster. Tests take turns with it, and each leaves it without faults and recovered."""
     with _turn([]) as shared:
         yield shared
+
+
+def _is_own(failure: pytest.ExceptionInfo[BaseException]) -> bool:
+    error = failure.value
+    if isinstance(error, TypeError):
+        return _WRONG_CALL.search(str(error)) is not None
+    if isinstance(error, AttributeError):
+        return str(error).startswith(_OWN_OBJECTS)
+    if isinstance(error, KeyError):
+        return failure.traceback[-1].frame.f_globals.get("__name__") == "os"
+    if isinstance(error, pytest.fail.Exception):
+        return str(error).startswith(_OF_PYTEST)
+    return isinstance(error, _OWN_KINDS)
+
+
+@pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]
+def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+    """Marks the report, which alone reaches the first process with `pytest -n`."""
+    outcome = yield
+    if call.excinfo is not None and _is_own(call.excinfo):
+        outcome.get_result().faultbench_error = call.excinfo.exconly().partition("\n")[0]
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    if report.failed and hasattr(report, "faultbench_error"):
+        error = f"{report.nodeid} ({report.when}): {report.faultbench_error}"
+        # The wheel and a `conftest.py` may both have loaded this plugin.
+        if error not in _own_errors:
+            _own_errors.append(error)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    if session.testsfailed != len(_own_errors) or hasattr(session.config, "workerinput"):
+        _own_errors.clear()
+
+
+def pytest_unconfigure() -> None:
+    """Prints the last line, whatever the options for pytest's own output are."""
+    if _own_errors and "FAULTBENCH_RUN_DIR" in os.environ:
+        print(f"\nfaultbench: the tests have only errors of their own, as in {_own_errors[0]}")
+    _own_errors.clear()
