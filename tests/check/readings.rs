@@ -123,7 +123,7 @@ fn a_transaction_is_answered_step_by_step_or_only_acknowledged() {
     expect(
         &[],
         &history(append, r#"[["r",2,[]]]"#),
-        2,
+        4,
         "lacks the requested step",
     );
     expect(

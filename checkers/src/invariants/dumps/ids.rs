@@ -1,14 +1,25 @@
 //! Recognizes an id that a store has given twice. Two items that share one change each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
 use super::mismatch::Mismatch;
-use super::recorded::{Group, Recorded};
+use super::recorded::{Dump, Group, Recorded};
 use super::responses::{is_refusal, response_to};
 use super::texts::positions;
 use super::written::{is_word, text_of};
+
+/// A response with a value that may be an id.
+struct Given<'a> {
+    index: u64,
+    group: &'a Group,
+    /// The value of the first reference instance.
+    expected: Option<&'a Json>,
+}
+
+/// The name of an operation, and a JSON pointer into its responses.
+type Source<'a> = (&'a str, String);
 
 pub(super) fn about_shared(read: &str) -> String {
     format!(
@@ -20,13 +31,18 @@ pub(super) fn about_shared(read: &str) -> String {
 /// Takes out the mismatches that a freed id explains, and returns the read of one such id. A store
 /// may give it away again, if only after a restart.
 pub(super) fn extract_freed(found: &mut Vec<Mismatch<'_>>, recorded: &Recorded) -> Option<String> {
+    let mut dumps = recorded.groups.values().flat_map(|group| &group.dumps);
+    if found.is_empty() || dumps.all(|dump| dump.sent.is_empty()) {
+        return None;
+    }
     let (sharing, mut first) = (sharing_freed(recorded), None);
     found.retain(|mismatch| {
-        let read = sharing.get(&*mismatch.group.name).copied();
-        let read = read
-            .or_else(|| reused_within(mismatch.group))
+        let read = sharing
+            .get(&*mismatch.group.name)
+            .copied()
             .map(str::to_owned);
-        let read = read.or_else(|| taken_by_unknown(mismatch, recorded).then(|| mismatch.sent()));
+        let read =
+            read.or_else(|| is_taken_by_unknown(mismatch, recorded).then(|| mismatch.sent()));
         let is_kept = read.is_none();
         first = first.take().or(read);
         is_kept
@@ -34,8 +50,8 @@ pub(super) fn extract_freed(found: &mut Vec<Mismatch<'_>>, recorded: &Recorded) 
     first
 }
 
-/// Each scalar within a value, with its JSON pointer.
-fn scalars(value: &Json) -> Vec<(String, &Json)> {
+/// Each text and number within a value, with its JSON pointer.
+fn scalars(value: &Json) -> Vec<(String, String)> {
     let within: Vec<(String, &Json)> = match value {
         Json::Array(items) => (0..).map(|at: usize| at.to_string()).zip(items).collect(),
         Json::Object(fields) => {
@@ -44,120 +60,96 @@ fn scalars(value: &Json) -> Vec<(String, &Json)> {
                 .map(|name| name.replace('~', "~0").replace('/', "~1"));
             names.zip(fields.values()).collect()
         }
-        scalar => return vec![(String::new(), scalar)],
+        scalar => return Vec::from_iter(text_of(scalar).map(|text| (String::new(), text))),
     };
     let below = within.into_iter().flat_map(|(name, value)| {
         let found = scalars(value).into_iter();
-        found.map(move |(rest, scalar)| (format!("/{name}{rest}"), scalar))
+        found.map(move |(rest, text)| (format!("/{name}{rest}"), text))
     });
     below.collect()
 }
 
-/// The read of a freed id that the group has got again, unlike on the reference instance.
-fn reused_within(group: &Group) -> Option<&str> {
-    let instance = group.instances.first()?;
-    let is_new_on_instance = |sent: &str| {
-        let mut seen = BTreeMap::new();
-        group
-            .operations
-            .iter()
-            .zip(&instance.responses)
-            .any(|(operation, expected)| {
-                let own = operation
-                    .responses
-                    .as_deref()
-                    .map(scalars)
-                    .unwrap_or_default();
-                own.into_iter().any(|(pointer, id)| {
-                    let (id, other) = (text_of(id).unwrap_or_default(), expected.pointer(&pointer));
-                    !id.is_empty()
-                        && positions(sent, &id).next().is_some()
-                        && *seen.entry((pointer, id)).or_insert(other) != other
-                })
-            })
-    };
-    group.dumps.iter().find_map(|dump| {
-        let is_twice = |sent: &str| dump.sent.iter().filter(|(_, other)| other == sent).count() > 1;
-        let mut reads = dump.sent.iter();
-        let reused = reads.find(|(read, sent)| {
-            is_twice(sent) && has_freed(group, read, dump.end.index) && is_new_on_instance(sent)
-        });
-        reused.map(|(_, sent)| &**sent)
-    })
-}
-
-/// Whether the read of a freed id shows what an operation of unknown outcome has sent, and nothing
-/// else that the group has written. Nobody has seen which id that operation got.
-fn taken_by_unknown(mismatch: &Mismatch<'_>, recorded: &Recorded) -> bool {
-    let Mismatch {
-        group,
-        request,
-        end,
-        ..
-    } = *mismatch;
-    let Some(dump) = group.dumps.iter().find(|dump| dump.end.index == end.index) else {
-        return false;
-    };
-    if dump.sent.iter().all(|(read, _)| read != request) || !has_freed(group, request, end.index) {
-        return false;
+/// The values in all responses to operations, by their sources.
+fn given(recorded: &Recorded) -> BTreeMap<Source<'_>, BTreeMap<String, Vec<Given<'_>>>> {
+    let mut sources = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
+    for group in recorded.groups.values() {
+        for (at, operation) in group.operations.iter().enumerate() {
+            let expected = group
+                .instances
+                .first()
+                .and_then(|first| first.responses.get(at));
+            for (pointer, id) in operation.responses.iter().flat_map(|own| scalars(own)) {
+                let given = Given {
+                    index: operation.end.index,
+                    group,
+                    expected: expected.and_then(|expected| expected.pointer(&pointer)),
+                };
+                let ids = sources.entry((&*operation.name, pointer)).or_default();
+                ids.entry(id).or_default().push(given);
+            }
+        }
     }
-    let shown = response_to(&dump.reads, request).map(scalars);
-    let shown = Vec::from_iter(
-        shown
-            .into_iter()
-            .flatten()
-            .filter_map(|(_, scalar)| text_of(scalar)),
-    );
-    let has_words = shown.iter().any(|text| is_word(text));
-    let mut unknown = recorded.groups.values().filter_map(Group::unknown);
-    unknown.any(|operation| {
-        let is_sent = |text: &&String| positions(&operation.text, text).next().is_some();
-        let mut data = shown.iter().filter(|text| is_word(text) || !has_words);
-        operation.begin < end.index
-            && data.clone().any(|text| is_sent(&text))
-            && data.all(|text| is_sent(&text) || !group.has_sent(text))
-    })
+    sources
 }
 
 /// The groups that share an id which its first owner has freed, each with the read of that id.
 fn sharing_freed(recorded: &Recorded) -> BTreeMap<&str, &str> {
-    let mut senders = BTreeMap::<&str, Vec<(u64, &Group, &str)>>::new();
-    for group in recorded.groups.values() {
-        for dump in &group.dumps {
-            for (read, sent) in &dump.sent {
-                senders
-                    .entry(sent)
-                    .or_default()
-                    .push((dump.end.index, group, read));
-            }
-        }
-    }
     let mut sharing = BTreeMap::new();
-    for (sent, all) in senders {
-        let Some((_, owner, read)) = all.iter().min_by_key(|(index, ..)| *index) else {
-            continue;
+    for ids in given(recorded).into_values() {
+        let is_in_one_group = |all: &&Vec<Given<'_>>| {
+            all.iter()
+                .all(|given| given.group.name == all[0].group.name)
         };
-        let others = all.iter().filter(|(_, group, _)| group.name != owner.name);
-        let reused = others.map(|(index, ..)| *index).min();
-        if reused.is_some_and(|index| has_freed(owner, read, index)) {
-            sharing.extend(all.iter().map(|(_, group, _)| (&*group.name, sent)));
+        let are_global = 4 * ids.values().filter(is_in_one_group).count() > 3 * ids.len();
+        for (id, mut all) in ids.into_iter().filter(|(_, all)| all.len() > 1) {
+            all.sort_by_key(|given| given.index);
+            let mut firsts = BTreeSet::new();
+            for owner in all.iter().filter(|given| firsts.insert(&given.group.name)) {
+                let Some(sent) = read_of_freed(owner.group, &id) else {
+                    continue;
+                };
+                let is_taker = |other: &&Given<'_>| {
+                    if other.group.name == owner.group.name {
+                        other.expected.is_some() && other.expected != owner.expected
+                    } else {
+                        other.index > owner.index
+                            && (are_global || !sent.contains(&owner.group.name))
+                            && (other.expected.is_none() || other.expected != owner.expected)
+                    }
+                };
+                for taker in all.iter().filter(is_taker) {
+                    sharing.extend([owner, taker].map(|given| (&*given.group.name, sent)));
+                }
+            }
         }
     }
     sharing
 }
 
-/// Whether the read finds nothing on a reference instance, or else in the last dump before `index`.
-fn has_freed(group: &Group, read: &str, index: u64) -> bool {
+/// A read of the group that has this id in place of a remembered value, and should find nothing.
+fn read_of_freed<'a>(group: &'a Group, id: &str) -> Option<&'a str> {
+    group.dumps.iter().find_map(|dump| {
+        let found = dump.sent.iter().find(|(read, sent)| {
+            // A placeholder ends with a number too.
+            let in_read = positions(read, id).filter(|at| !read[..*at].ends_with('#'));
+            positions(sent, id).count() > in_read.count() && is_freed(group, dump, read)
+        });
+        found.map(|(_, sent)| &**sent)
+    })
+}
+
+/// Whether the read finds nothing on a reference instance, or without one in the group's first dump
+/// at this position.
+fn is_freed(group: &Group, dump: &Dump, read: &str) -> bool {
     let expected = group
         .instances
         .first()
-        .and_then(|instance| instance.dumps.last());
-    let own = group.dumps.iter().rfind(|dump| dump.end.index < index);
-    let last = expected
-        .map(|(_, reads)| reads)
-        .or(own.map(|dump| &dump.reads));
-    let mut reads = last.into_iter().flatten();
-    reads.any(|(name, response)| **name == *read && shows_nothing(response))
+        .and_then(|first| first.dump_at(dump.position));
+    let own = group.dumps.iter().find(|own| own.position == dump.position);
+    let reads = expected.or(own.map(|own| &own.reads));
+    reads
+        .and_then(|reads| response_to(reads, read))
+        .is_some_and(shows_nothing)
 }
 
 fn shows_nothing(response: &Json) -> bool {
@@ -170,6 +162,36 @@ fn shows_nothing(response: &Json) -> bool {
         }
         scalar => scalar.is_null() || scalar == "",
     }
+}
+
+/// Whether the read of a freed id shows what an operation of unknown outcome has sent, and nothing
+/// else that the group has written. Nobody has seen which id that operation got.
+fn is_taken_by_unknown(mismatch: &Mismatch<'_>, recorded: &Recorded) -> bool {
+    let Mismatch {
+        group,
+        request,
+        end,
+        ..
+    } = *mismatch;
+    let Some(dump) = group.dumps.iter().find(|dump| dump.end.index == end.index) else {
+        return false;
+    };
+    if dump.sent.iter().all(|(read, _)| read != request) || !is_freed(group, dump, request) {
+        return false;
+    }
+    let shown = response_to(&dump.reads, request)
+        .map(scalars)
+        .unwrap_or_default();
+    let has_words = shown.iter().any(|(_, text)| is_word(text));
+    let mut unknown = recorded.groups.values().filter_map(Group::unknown);
+    unknown.any(|operation| {
+        let is_sent = |text: &str| positions(&operation.text, text).next().is_some();
+        let texts = shown.iter().map(|(_, text)| text.as_str());
+        let mut data = texts.filter(|text| is_word(text) || !has_words);
+        operation.begin < end.index
+            && data.clone().any(is_sent)
+            && data.all(|text| is_sent(text) || !group.has_sent(text))
+    })
 }
 
 /// A read with a remembered value that two groups have sent.

@@ -136,7 +136,11 @@ impl Recorded {
 
     fn sample_of_dump<'a>(&self, group: &'a Group, read: &str) -> Option<Sample<'a>> {
         let dump = group.dumps.last()?;
-        let instance = group.instances.first();
+        // An operation of unknown outcome may not have had the effect that it has on an instance.
+        let instance = group
+            .instances
+            .first()
+            .filter(|_| group.unknown().is_none());
         let expected = instance.and_then(|instance| instance.dump_at(dump.position));
         let changed = group.operations.last().and_then(|last| last.end.time);
         let age_ns = dump

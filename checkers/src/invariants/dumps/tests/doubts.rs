@@ -66,7 +66,7 @@ fn an_id_may_be_given_again_after_a_restart_only_if_it_was_freed() {
         (json!(["own"]), true, CHANGED),
     ] {
         let mut history = History::new(Json::Null, json!([]));
-        history.op(OpType::Ok, json!("OK"));
+        history.op(OpType::Ok, json!(7));
         read(&mut history, &state);
         history.event(
             "kill",
@@ -74,14 +74,14 @@ fn an_id_may_be_given_again_after_a_restart_only_if_it_was_freed() {
         );
         let other = history.0.len();
         if is_shared {
-            history.op(OpType::Ok, json!("OK"));
+            history.op(OpType::Ok, json!(7));
             read(&mut history, &json!([1, 2]));
         }
         history.0[other..]
             .iter_mut()
             .for_each(|op| op.key = Some(Value::str("g2")));
         read(&mut history, &json!([1, 2]));
-        history.instances(6, &[json!("OK")], &[(1, state)]);
+        history.instances(6, &[json!(7)], &[(1, state)]);
         assert_eq!(history.verdict(), expected);
     }
 }
