@@ -43,6 +43,9 @@ use tasks::{Task, Tasks};
 /// So much of each log is kept of an instance that has failed.
 const LOG_BYTES_MAX: u64 = 1 << 20;
 
+/// Some instances are in this directory, since a response may have a path.
+const OTHER_DIR: &str = "2";
+
 pub(super) struct Reference<'a> {
     /// That of the run.
     pub setting: &'a Setting,
@@ -203,7 +206,8 @@ impl Reference<'_> {
     ) -> Result<(Vec<Replay>, StepOutcome), String> {
         let (dir, target) = (self.dir.reference(), targets::build(&site.setting)?);
         let runtime = site.runtime.as_ref().ok_or("its runtime has ended")?;
-        fs::create_dir_all(&dir).map_err(|error| cannot_write(&dir, &error))?;
+        let nodes_dir = if task.is_elsewhere { dir.join(OTHER_DIR) } else { dir.clone() };
+        fs::create_dir_all(&nodes_dir).map_err(|error| cannot_write(&nodes_dir, &error))?;
         // Syncs cost nothing in memory. A user's store may need a real file system.
         let is_in_memory =
             has_own_mounts() && target.is_built_in && !target.description.has_containers();
@@ -216,7 +220,7 @@ impl Reference<'_> {
             Arc::clone(&site.fabric),
             target,
             self.images,
-            &dir,
+            &nodes_dir,
             needs,
         )?);
         let replaying = Replaying {

@@ -14,6 +14,7 @@
 //! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the
 //! planned operations, `clock-step`, and `reference` with a [`Replay`].
 
+mod choices;
 mod comparison;
 mod difference;
 mod doubts;
@@ -36,7 +37,6 @@ mod start;
 mod texts;
 mod written;
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
@@ -54,7 +54,6 @@ pub use instance::{Position, Replay};
 use mismatch::Mismatch;
 pub use names::*;
 use noise::Noise;
-use orders::Order;
 use recorded::Recorded;
 pub use recorded::Refusal;
 pub use written::is_word;
@@ -65,7 +64,6 @@ pub const INSTANCES_MIN: usize = 6;
 const INSTANCES_FOR_ORDER_MIN: usize = 12;
 /// Further instances get this many of the groups that differ in the same way.
 const GROUPS_PER_DIFFERENCE: usize = 3;
-const GROUPS_PER_ORDER: usize = 12;
 const LISTED_GROUPS_MAX: usize = 1000;
 
 #[derive(Default)]
@@ -81,7 +79,7 @@ pub struct Suspect {
     /// They are enough for a finding.
     pub is_certain: bool,
     pub may_be_chance: bool,
-    /// Only a value differs, which may be a time.
+    /// Only a value or an order differs, which may follow from a time.
     pub may_be_time: bool,
     /// The difference is in the response to an operation, and in no dump.
     pub is_in_response: bool,
@@ -94,37 +92,6 @@ fn is_certain(mismatch: &Mismatch<'_>) -> bool {
         INSTANCES_MIN
     };
     !mismatch.may_be_chance() || mismatch.instances() >= needed
-}
-
-/// The groups with the longest lists, where an order seems to follow the operations.
-fn of_unclear_orders(noise: &Noise<'_>, others: &[Suspect]) -> Vec<Suspect> {
-    let mut suspects = BTreeMap::new();
-    for (.., mut orders) in noise
-        .orders()
-        .filter(|(.., orders)| orders.order() == Order::Unclear)
-    {
-        orders
-            .lengths
-            .retain(|(_, group)| group.unknown().is_none());
-        orders.lengths.sort_by_key(|(length, _)| Reverse(*length));
-        for (_, group) in orders.lengths.into_iter().take(GROUPS_PER_ORDER) {
-            let is_wanted = group.instances.len() < INSTANCES_FOR_ORDER_MIN
-                && others.iter().all(|other| other.group != group.name);
-            if let Some(last) = group.dumps.last().filter(|_| is_wanted) {
-                let suspect = Suspect {
-                    group: group.name.clone(),
-                    until: last.position,
-                    instances: group.instances.len(),
-                    is_certain: false,
-                    may_be_chance: true,
-                    may_be_time: false,
-                    is_in_response: false,
-                };
-                suspects.insert(&group.name, suspect);
-            }
-        }
-    }
-    suspects.into_values().collect()
 }
 
 impl Dumps {
@@ -150,10 +117,23 @@ impl Dumps {
                 is_certain: is_certain(it),
                 is_in_response: it.operation.is_some(),
                 may_be_chance: it.may_be_chance(),
-                may_be_time: it.difference.kind == ignored::Kind::Value,
+                may_be_time: it.may_be_time(),
             })
             .collect();
-        suspects.extend(of_unclear_orders(&noise, &suspects));
+        for (group, until) in noise.unclear_groups() {
+            let is_new = suspects.iter().all(|other| other.group != group.name);
+            if is_new && group.instances.len() < INSTANCES_FOR_ORDER_MIN {
+                suspects.push(Suspect {
+                    group: group.name.clone(),
+                    until,
+                    instances: group.instances.len(),
+                    is_certain: false,
+                    may_be_chance: true,
+                    may_be_time: false,
+                    is_in_response: false,
+                });
+            }
+        }
         suspects
     }
 

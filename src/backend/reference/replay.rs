@@ -12,7 +12,7 @@ use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, Instance, RETRY_PAUSE, Unanswered};
-use super::tasks::{Refused, Task};
+use super::tasks::{Refused, TIME_PAUSE, Task};
 use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{Clocks, Testbed};
 use crate::runner::client::System;
@@ -341,7 +341,7 @@ impl Caller<'_> {
                 && !it.is_dumped(clock_steps)
                 && (is_always_due || it.made.dumps.contains(&it.position(clock_steps)))
         };
-        let mut is_rested = self.of.task.pause_before_last.is_zero();
+        let mut pauses = self.of.task.late_operations;
         loop {
             let mut is_waiting = false;
             for group in &mut *groups {
@@ -352,10 +352,10 @@ impl Caller<'_> {
                     && group.goes_on(clock_steps)
                     && !is_due(group)
                 {
+                    let made = group.replay.responses.len();
                     if group
                         .until
-                        .is_some_and(|until| until.operations == group.replay.responses.len() + 1)
-                        && !is_rested
+                        .is_some_and(|until| until.operations <= made + pauses)
                     {
                         is_waiting = true;
                         break;
@@ -374,8 +374,8 @@ impl Caller<'_> {
                 if !is_waiting {
                     return Ok(());
                 }
-                sleep(self.of.task.pause_before_last).await;
-                is_rested = true;
+                sleep(TIME_PAUSE).await;
+                pauses -= 1;
             }
             sleep(self.of.generator.settle()).await;
             for group in &mut *groups {

@@ -1,7 +1,7 @@
 //! Decides what each reference instance gets, and how it differs from the others.
 //!
-//! Further instances differ on purpose in their pace, in the unrelated writes that come first, and
-//! in the node that gets the requests.
+//! Further instances differ on purpose in their pace, their directory, their number of dumps, the
+//! unrelated writes that come first, and the node that gets the requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -21,7 +21,8 @@ const REFUSALS_MAX: usize = 200;
 /// plan, whose difference is already known, gets no others at all.
 const LEARNING_TIME: Duration = Duration::from_secs(3);
 /// A time in whole seconds changes during this pause.
-const TIME_PAUSE: Duration = Duration::from_millis(1100);
+pub(super) const TIME_PAUSE: Duration = Duration::from_millis(1100);
+const LATE_OPERATIONS_MAX: usize = 3;
 const LIFETIME_PAUSE_MAX: Duration = Duration::from_secs(10);
 const UNRELATED_GROUPS_MAX: usize = 7;
 const PACES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(1), Duration::ZERO];
@@ -34,8 +35,10 @@ pub(super) struct Task {
     pub unrelated_groups: usize,
     /// The pause before each operation.
     pub pace: Duration,
-    /// The pause before the last operation of each group that ends early.
-    pub pause_before_last: Duration,
+    /// So many of the last operations of each group that ends early come after a [`TIME_PAUSE`].
+    pub late_operations: usize,
+    /// The nodes' directories have other paths than usual.
+    pub is_elsewhere: bool,
     pub dumps_after_each: bool,
     /// If set, each group's last dump is repeated after operations on another group and this pause.
     pub pause_before_repeat: Option<Duration>,
@@ -121,7 +124,8 @@ impl<'a> Tasks<'a> {
         self.given += 1;
         (number < INSTANCES_MAX && !task.groups.is_empty()).then_some(Task {
             unrelated_groups: 1 + number % UNRELATED_GROUPS_MAX,
-            dumps_after_each: self.has_crash_states,
+            dumps_after_each: self.has_crash_states || task.dumps_after_each,
+            is_elsewhere: !self.is_known && number % 2 == 1,
             ..task
         })
     }
@@ -203,6 +207,22 @@ impl<'a> Tasks<'a> {
         })
     }
 
+    /// A flag or an order may follow from the seconds in which the operations came.
+    fn late_operations(&self, suspects: &[Suspect]) -> usize {
+        let timed = suspects
+            .iter()
+            .filter(|suspect| suspect.may_be_time && suspect.instances == 2);
+        let counts = timed.map(|suspect| {
+            let before = suspect.until.operations.saturating_sub(1);
+            let of_user = if self.is_known { 0 } else { before.min(LATE_OPERATIONS_MAX) };
+            of_user.max(usize::from(suspect.is_in_response))
+        });
+        counts
+            .max()
+            .filter(|_| !self.pause(true).is_zero())
+            .unwrap_or(0)
+    }
+
     fn of_suspects(&mut self, mut suspects: Vec<Suspect>) -> Task {
         let since = *self.learning_since.get_or_insert_with(Instant::now);
         let has_time = since.elapsed() < LEARNING_TIME && self.setting.origin.is_none();
@@ -228,9 +248,12 @@ impl<'a> Tasks<'a> {
             groups: groups_of(&suspects),
             pace: PACES[self.given % PACES.len()],
             pause_before_repeat: Some(self.pause(lets_time_pass)),
-            pause_before_last: self.pause(suspects.iter().any(|suspect| {
-                suspect.may_be_time && suspect.is_in_response && suspect.instances == 2
-            })),
+            late_operations: self.late_operations(&suspects),
+            // A store may count its reads.
+            dumps_after_each: !self.is_known
+                && suspects
+                    .iter()
+                    .any(|suspect| suspect.may_be_time && suspect.instances == 3),
             uses_all_nodes,
             ..Task::default()
         }

@@ -78,6 +78,11 @@ impl<'a> Mismatch<'a> {
             && (self.dumps.is_none() || matches!(self.difference.kind, Kind::Value | Kind::Order))
     }
 
+    pub fn may_be_time(&self) -> bool {
+        matches!(self.difference.kind, Kind::Value | Kind::Order)
+            && !self.difference.has_word_of(self.group)
+    }
+
     /// What would be learned if it were chance.
     pub fn signature(&self) -> (bool, &'a str, String, Kind) {
         let name = self.operation.map_or(self.request, |it| &it.name);

@@ -2,7 +2,7 @@
 
 mod doubtful;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
@@ -28,6 +28,8 @@ pub(super) struct Noise<'a> {
     fields: BTreeMap<&'a str, Fields<'a>>,
     /// Whether each value that changes by itself has only ever grown, as a count of reads does.
     grows: BTreeMap<(&'a str, String), bool>,
+    /// The names of the operations that pick among written values, each with the path of those.
+    choices: BTreeSet<(&'a str, String)>,
 }
 
 impl<'a> Noise<'a> {
@@ -37,6 +39,7 @@ impl<'a> Noise<'a> {
             ignored: Ignored::of(&recorded.ignore),
             fields: BTreeMap::new(),
             grows: BTreeMap::new(),
+            choices: BTreeSet::new(),
         };
         for group in recorded.groups.values() {
             for instance in &group.instances {
@@ -58,7 +61,10 @@ impl<'a> Noise<'a> {
             }
         }
         let groups = recorded.groups.values();
-        for name in Vec::from_iter(groups.flat_map(|group| noise.random_choices(group))) {
+        noise.choices = groups
+            .flat_map(|group| noise.random_choices(group))
+            .collect();
+        for (name, _) in &noise.choices {
             noise.ignored.learn_choice(name);
         }
         for group in recorded.groups.values() {
@@ -194,7 +200,7 @@ impl<'a> Noise<'a> {
     /// The names of operations that have returned different things which the group had written.
     /// Unlike a new id or a time, such a choice may change what follows. A read of the dump has no
     /// choice.
-    fn random_choices(&self, group: &'a Group) -> Vec<&'a str> {
+    fn random_choices(&self, group: &'a Group) -> Vec<(&'a str, String)> {
         let is_choice = |(request, difference): &Found<'_>| {
             let is_written =
                 |side: &Option<&Json>| side.is_some_and(|side| group.has_written_items(side));
@@ -206,11 +212,11 @@ impl<'a> Noise<'a> {
         let first_choice = |other: &'a Instance| {
             let responses = group.instances[0].responses.iter().zip(&other.responses);
             let mut operations = group.operations.iter().zip(responses);
-            let found = operations.find(|(operation, (one, other))| {
+            operations.find_map(|(operation, (one, other))| {
                 let differences = self.ignored.in_responses(group, operation, [one, other]);
-                differences.iter().any(is_choice)
-            });
-            found.map(|(operation, _)| &*operation.name)
+                let (_, choice) = differences.into_iter().find(is_choice)?;
+                Some((&*operation.name, choice.path))
+            })
         };
         group
             .instances

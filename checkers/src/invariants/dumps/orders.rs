@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use super::instance::Instance;
 use super::recorded::{Group, Recorded};
 use super::responses::response_to;
-use super::samples::{DEVIATIONS_MIN, values_at};
+use super::samples::{DEVIATIONS_MIN, Variation, values_at};
 use super::texts::{self, TOKENS_MAX};
 use super::written::{is_word, text_of};
 
@@ -63,14 +63,6 @@ enum Unit {
     PairInOperation,
     /// A list that repeats members has no ranks, so it is compared with its reverse.
     List,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Order {
-    Random,
-    /// It seems to follow the operations, but that may be chance.
-    Unclear,
-    Decided,
 }
 
 /// What the lists at one path have shown.
@@ -154,7 +146,7 @@ impl Group {
             .operations
             .iter()
             .any(|operation| operation.name == text);
-        (!is_label && !text.contains(&self.name)).then_some(Member { written_at, text })
+        (!is_label && text != self.name).then_some(Member { written_at, text })
     }
 
     /// A row is known by its newest word, or else by a number that is not its position.
@@ -289,10 +281,10 @@ impl<'a> Orders<'a> {
         }
     }
 
-    pub fn order(&self) -> Order {
+    pub fn variation(&self) -> Variation {
         let [repeated, changed] = self.repeated;
         if repeated >= REPEATED_READS_MIN && 100 * changed >= CHANGED_PERCENT_MIN * repeated {
-            return Order::Random;
+            return Variation::Random;
         }
         // The columns of a row share the path of its list, and never change places.
         let has_varied = |(depth, unit, _): &(usize, Unit, Expected)| {
@@ -321,13 +313,13 @@ impl<'a> Orders<'a> {
                 CORRELATION_MAX
             };
             if sum <= most * weight {
-                Order::Random
+                Variation::Random
             } else if sum < DEVIATIONS_MIN * weight.sqrt() {
-                Order::Unclear
+                Variation::Unclear
             } else {
-                Order::Decided
+                Variation::Rare
             }
         };
-        judged.map(order).max().unwrap_or(Order::Random)
+        judged.map(order).max().unwrap_or(Variation::Random)
     }
 }

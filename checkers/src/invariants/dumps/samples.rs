@@ -28,6 +28,16 @@ pub(super) struct Sample<'a> {
     pub is_old: bool,
 }
 
+/// Why an order or a choice varies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Variation {
+    Random,
+    /// More reference instances would tell.
+    Unclear,
+    /// The operations decide it, apart from some mistakes.
+    Rare,
+}
+
 /// Counts how many of the values in one place come from requests.
 #[derive(Default)]
 pub(super) struct Origins {
@@ -37,6 +47,8 @@ pub(super) struct Origins {
     has_word: bool,
     /// The values that are at most a little below a written number.
     remainders: usize,
+    /// The numbers up to 0, which may stand for no lifetime.
+    blanks: usize,
     /// The largest number, and whether it was written.
     largest: (f64, bool),
     old: usize,
@@ -85,6 +97,7 @@ impl Origins {
         if is_written && self.distinct.len() < DISTINCT_VALUES_MIN {
             self.distinct.insert(text.to_owned());
         }
+        self.blanks += usize::from(text.parse::<f64>().is_ok_and(|number| number <= 0.0));
         self.has_word |= is_written && is_word(text);
         if let Ok(number) = text.parse::<f64>()
             && number >= LIFETIME_MIN
@@ -109,7 +122,9 @@ impl Origins {
 
     pub fn may_be_lifetimes(&self) -> bool {
         let have_run_down = self.old < DISTINCT_VALUES_MIN || 4 * self.old_and_written < self.old;
-        (self.largest.1 || is_usual(self.remainders, self.count)) && have_run_down
+        (self.largest.1
+            || self.remainders > 0 && is_usual(self.remainders, self.count - self.blanks))
+            && have_run_down
     }
 }
 

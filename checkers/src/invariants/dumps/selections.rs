@@ -17,7 +17,7 @@ use super::texts;
 use super::written::text_of;
 
 /// The written values at a path, in their order.
-fn members(group: &Group, response: &Json, path: &str, kind: Kind) -> Vec<String> {
+pub(super) fn members(group: &Group, response: &Json, path: &str, kind: Kind) -> Vec<String> {
     let mut members = Vec::new();
     for (_, value) in values_at(response, path) {
         let texts = match value {

@@ -99,12 +99,14 @@ impl Group {
         whole >= LIFETIME_MIN && (whole / 2.0..whole).contains(&left) && !self.has_sent(token)
     }
 
-    /// Whether a request has a number that may have counted down to this one.
+    /// Whether a request has a number that may have counted down to this one, also from seconds to
+    /// milliseconds.
     pub fn has_little_more_than(&self, number: f64) -> bool {
         let operations = self.operations.iter();
         let tokens = operations.flat_map(|operation| texts::tokens(&operation.text));
         let mut numbers = tokens.filter_map(|token| token.parse::<f64>().ok());
-        numbers.any(|written| (written * LIFETIME_SHARE_MIN..=written).contains(&number))
+        let is_left_of = |whole: f64| (whole * LIFETIME_SHARE_MIN..=whole).contains(&number);
+        numbers.any(|written| is_left_of(written) || is_left_of(1000.0 * written))
     }
 
     /// Whether a request has given about this value to a field of this name, as `"price": 3.5` does.

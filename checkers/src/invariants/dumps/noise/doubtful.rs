@@ -1,19 +1,26 @@
 //! Finds what was learned as noise although data may be at stake.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Noise;
+use crate::dumps::choices::Choices;
 use crate::dumps::doubts::Doubt;
 use crate::dumps::fields::{CONSTANT_SAMPLES_MIN, Field};
 use crate::dumps::ignored::Kind;
+use crate::dumps::instance::Position;
 use crate::dumps::names::GROUP;
-use crate::dumps::orders::{Order, Orders};
-use crate::dumps::samples::DISTINCT_VALUES_MIN;
+use crate::dumps::orders::Orders;
+use crate::dumps::recorded::Group;
+use crate::dumps::samples::{DISTINCT_VALUES_MIN, Variation};
 use crate::dumps::texts;
+
+/// Further instances get this many groups for each order or choice.
+const UNCLEAR_GROUPS_MAX: usize = 12;
 
 impl<'a> Noise<'a> {
     /// Each learned order, with its request and its path.
-    pub fn orders(&self) -> impl Iterator<Item = (&'a str, String, Orders<'a>)> {
+    fn orders(&self) -> impl Iterator<Item = (&'a str, String, Orders<'a>)> {
         let entries = self.ignored.entries().into_iter();
         let orders = entries.filter(|(.., kind)| *kind == Kind::Order);
         orders.map(|(name, path, _)| {
@@ -22,7 +29,46 @@ impl<'a> Noise<'a> {
         })
     }
 
-    /// A value or an order that was learned, although data may be at stake.
+    fn choices(&self) -> impl Iterator<Item = (&'a str, Choices<'a>)> {
+        let all = self.choices.iter();
+        all.map(|(name, path)| (*name, Choices::of(self.recorded, name, path)))
+    }
+
+    /// The groups in which more instances would tell why an order or a choice varies, each with the
+    /// position up to which they are needed.
+    pub fn unclear_groups(&self) -> Vec<(&'a Group, Position)> {
+        let mut found = Vec::new();
+        for (.., mut orders) in self.orders() {
+            orders
+                .lengths
+                .retain(|(_, group)| group.unknown().is_none());
+            orders.lengths.sort_by_key(|(length, _)| Reverse(*length));
+            if orders.variation() == Variation::Unclear {
+                let longest = orders.lengths.into_iter().take(UNCLEAR_GROUPS_MAX);
+                found.extend(
+                    longest.filter_map(|(_, group)| Some((group, group.dumps.last()?.position))),
+                );
+            }
+        }
+        for (_, mut choices) in self.choices() {
+            choices.places.sort_by_key(|(operations, _)| *operations);
+            if choices.variation() == Variation::Unclear {
+                for (operations, group) in choices.places.into_iter().take(UNCLEAR_GROUPS_MAX) {
+                    let clock_steps = group.operations[operations - 1].clock_steps;
+                    found.push((
+                        group,
+                        Position {
+                            operations,
+                            clock_steps,
+                        },
+                    ));
+                }
+            }
+        }
+        found
+    }
+
+    /// A value, an order or a choice that was learned, although data may be at stake.
     pub fn doubtful(&mut self) -> Option<(&'a str, String, Doubt)> {
         let mut entries = self.ignored.entries().into_iter();
         let of_value = entries.find_map(|(name, path, kind)| {
@@ -37,12 +83,19 @@ impl<'a> Noise<'a> {
             };
             Some((name, path, doubt))
         });
-        of_value.or_else(|| {
+        let of_order = || {
             let (name, path, _) = self
                 .orders()
-                .find(|(.., orders)| orders.order() == Order::Decided)?;
+                .find(|(.., orders)| orders.variation() == Variation::Rare)?;
             Some((name, path, Doubt::OrderFollowsOperations))
-        })
+        };
+        let of_choice = || {
+            let (name, _) = self
+                .choices()
+                .find(|(_, choices)| choices.variation() == Variation::Rare)?;
+            Some((name, String::new(), Doubt::FollowsOperations))
+        };
+        of_value.or_else(of_order).or_else(of_choice)
     }
 
     fn about_value(&mut self, name: &'a str, path: &str) -> Option<Doubt> {

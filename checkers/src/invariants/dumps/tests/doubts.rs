@@ -256,6 +256,33 @@ fn written_data_within_a_varying_text_is_no_noise() {
 }
 
 #[test]
+fn a_choice_that_is_nearly_always_the_same_is_not_random() {
+    // Every `period`th instance pops the other value, as the store has.
+    for (period, expected) in [(2, "valid"), (12, "unknown")] {
+        let mut history = History::new(Json::Null, json!([]));
+        history.call(
+            "n1",
+            "PUT",
+            json!("PUT one two six"),
+            (OpType::Ok, json!([0])),
+        );
+        history
+            .dump(json!(1))
+            .op(OpType::Ok, json!("six"))
+            .op(OpType::Ok, json!("two"));
+        for instance in 1..=12 {
+            let popped = if instance % period == 0 { "two" } else { "one" };
+            history.instances(
+                1,
+                &[json!(0), json!("six"), json!(popped)],
+                &[(1, json!(1))],
+            );
+        }
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
 fn what_follows_from_ids_or_from_an_ignored_order_is_noise() {
     let verdict = |[own, later, first, other]: [Json; 4]| {
         let mut history = History::new(Json::Null, json!([]));
