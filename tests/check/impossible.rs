@@ -194,3 +194,60 @@ fn a_flag_within_ok_is_the_result() {
         expect(&[], &in_turn(&calls), exit, said);
     }
 }
+
+#[test]
+fn a_delete_is_judged_although_writes_only_acknowledge() {
+    let delete = |result: &Value| json!({ "op": "delete", "key": "a", "result": result });
+    for [yes, no] in [[json!(1), json!(0)], [json!(true), json!(false)]] {
+        let mut calls = vec![
+            json!({ "op": "set", "key": "a", "value": "x", "result": true }),
+            json!({ "op": "get", "key": "a", "result": "x" }),
+            delete(&yes),
+            delete(&no),
+        ];
+        expect(&[], &in_turn(&calls), 0, "valid");
+        calls.push(delete(&yes));
+        expect(
+            &[],
+            &in_turn(&calls),
+            2,
+            "violation with --map 'flag=delete'",
+        );
+        expect(&["--map", "flag=delete"], &in_turn(&calls), 1, "VIOLATION");
+    }
+}
+
+#[test]
+fn a_write_cannot_miss_a_key_that_exists() {
+    let put =
+        |value: u8, found: bool| json!({ "op": "put", "key": "a", "value": value, "found": found });
+    let get = json!({ "op": "get", "key": "a", "result": 3, "found": true });
+    for (found, exit, said) in [(true, 0, "valid"), (false, 1, "VIOLATION")] {
+        let history = in_turn(&[put(1, false), put(2, true), put(3, found), get.clone()]);
+        expect(&[], &history, exit, said);
+        expect(&["--map", "void=put"], &history, 0, "valid");
+    }
+}
+
+#[test]
+fn a_path_is_the_key_if_only_some_responses_repeat_that() {
+    let found = |key: &str| json!({ "key": key, "value": "x" });
+    let call = |method: &str, path: &str, status: u16, response: Value| {
+        let value = (method == "PUT").then_some("x");
+        json!({ "method": method, "path": path, "value": value, "status": status, "response": response })
+    };
+    for (last, exit, said) in [
+        (call("GET", "/kv/b", 404, Value::Null), 0, "key=path"),
+        (call("GET", "/kv/a", 404, Value::Null), 1, "VIOLATION"),
+        (
+            call("GET", "/kv/a", 200, found("b")),
+            1,
+            "Impossible result",
+        ),
+    ] {
+        let first = ["PUT", "GET"].map(|method| call(method, "/kv/a", 200, found("a")));
+        let history = in_turn(&[&first[..], &[last]].concat());
+        expect(&[], &history, exit, said);
+        expect(&["--map", "key=path"], &history, exit, said);
+    }
+}

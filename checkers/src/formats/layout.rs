@@ -172,7 +172,7 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
-        keys::find_repeated((&table, &mut roles), &calls);
+        keys::find_repeated((&table, &mut roles), &calls)?;
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
@@ -326,10 +326,11 @@ impl Layout {
         let row = row.unwrap_or_default();
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
-        let found = data.found_by_refusal(&call);
+        let (found, has_created) = (data.found_by_refusal(&call), data.has_created(&call));
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
             _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),
+            Meaning::Ok if has_created => (OpType::Ok, Value::Nil),
             Meaning::Ok => {
                 let result = data.result(&call, &argument)?;
                 (OpType::Ok, self.zeros.in_result(&data, &call, result))
@@ -358,7 +359,7 @@ impl Layout {
             time: time.map(times::nanoseconds),
             kind,
             process: Process::Client(event.process),
-            f: function.name.clone(),
+            f: if has_created { "get-and-set".into() } else { function.name.clone() },
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
             // An error would leave open whether the store has compared the value.

@@ -304,6 +304,10 @@ impl Map {
         self.fields.iter().any(|(it, _)| *it == role)
     }
 
+    pub(crate) fn has_applied_flag(&self) -> bool {
+        self.names(Role::Applied)
+    }
+
     pub(crate) fn has_found_flag(&self) -> bool {
         self.names(Role::Found)
     }

@@ -16,6 +16,8 @@ pub(super) struct Answers {
     pub refusals: Vec<(String, OpType)>,
     /// Whether true only acknowledges a call, and says nothing about the object.
     pub has_acknowledgments: bool,
+    /// Its `flag=` entries name the updates whose true says more, even then.
+    pub flags: Map,
     /// Present if clients cannot tell some values from nil.
     pub blanks: Option<Blanks>,
     /// Whether a read of "" found something, although the model takes "" for nothing.
@@ -91,7 +93,7 @@ impl Answers {
         };
         match (op.kind, is_so, Usage::of(&op.f)?) {
             (OpType::Ok, true, Usage::Writes | Usage::Updates) if self.has_acknowledgments => {
-                Some(OpType::Ok)
+                (!self.flags.answers_flag(&op.f)).then_some(OpType::Ok)
             }
             (OpType::Ok, false, Usage::Writes) => {
                 let refusal = self.refusals.iter().find(|(f, _)| *f == op.f);

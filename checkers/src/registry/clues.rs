@@ -5,6 +5,7 @@ mod absent;
 
 use std::collections::BTreeSet;
 
+use super::alternative::{Alternative, Choice};
 use super::answers::is_absence;
 use super::claims::Judged;
 use super::errors::Errors;
@@ -69,6 +70,8 @@ pub(super) struct Clues {
     /// The writing functions that answered false, and whether any answered true.
     refusing_writes: BTreeSet<String>,
     has_acknowledgments: bool,
+    /// The updates that answered false.
+    declining_updates: BTreeSet<String>,
     absence: Option<String>,
     errors: Errors,
     has_read_nil: bool,
@@ -127,6 +130,13 @@ impl Clues {
             Value::Bool(false) if is_read(&op.f) => self.word(op, value),
             Value::Bool(false) if Usage::of(&op.f) == Some(Usage::Swaps) => {
                 self.has_refused_swap |= matches!(result_of(&op.value, true), Value::Bool(_));
+            }
+            Value::Bool(false)
+                if op.kind == OpType::Ok && Usage::of(&op.f) == Some(Usage::Updates) =>
+            {
+                if !self.declining_updates.contains(&*op.f) {
+                    self.declining_updates.insert(op.f.to_string());
+                }
             }
             Value::Map(_) if op.kind == OpType::Invoke && swaps::has_object(op) => {
                 if let Some([_, new]) = swaps::arguments(value) {
@@ -281,6 +291,22 @@ impl Clues {
         const NOTE: &str = "writes that are refused if they answer false; use --map \
                             'result:false=ok' to override";
         understood.words.answers.has_acknowledgments = self.has_acknowledgments;
+        understood.words.answers.flags.clone_from(map);
+        for f in self
+            .declining_updates
+            .iter()
+            .filter(|_| self.has_acknowledgments)
+        {
+            if map.has_applied_flag() {
+                understood.words.answers.flags.add(&Map::of_flag(f));
+            } else if !map.answers_flag(f) && !map.is_void(f) {
+                let question = format!("whether true from `{f}` says that it changed something");
+                let [this, other] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);
+                understood
+                    .alternatives
+                    .push(Alternative::stricter(question, this, other));
+            }
+        }
         for f in &self.refusing_writes {
             let outcome = match map.if_false(f) {
                 Some(Meaning::Ok) => OpType::Ok,

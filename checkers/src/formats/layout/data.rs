@@ -305,6 +305,21 @@ impl Data<'_> {
         }
     }
 
+    /// Whether a successful write says that its key did not exist, as others say that theirs did.
+    pub fn has_created(&self, call: &Call) -> bool {
+        let (f, habits) = (
+            &self.functions[call.f as usize].name,
+            &self.habits[call.f as usize],
+        );
+        let flag = habits.existed.zip(call.answered());
+        flag.and_then(|(at, row)| lexicon::truth(self.table.cell(row, at)?)) == Some(false)
+            && call.outcome == Meaning::Ok
+            && ["put", "set", "write"].contains(&&**f)
+            && !habits.has_results
+            && !self.roles.has(Role::Version)
+            && !self.table.map.is_void(f)
+    }
+
     /// The elements that a drain with an unknown outcome lists.
     pub fn drained_so_far(&self, call: &Call) -> Option<Value> {
         let is_drain = self.functions[call.f as usize].name == "drain";

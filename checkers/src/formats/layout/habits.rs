@@ -33,12 +33,30 @@ pub(super) struct Habits {
     pub flags: Vec<Col>,
     /// Whether it is a removal that says so if its key is absent. Any other success then found it.
     pub tells_absence: bool,
+    /// The flag by which it says whether its key existed, if it is a write.
+    pub existed: Option<Col>,
 }
 
 /// If at least this many results equal their amounts, and none differs, they may be echoes.
 const ECHOES_MIN: usize = 3;
 
 impl Habits {
+    /// `left_out` stands for an amount that the call lacks.
+    fn see_result(&mut self, result: &Value, argument: Option<&Value>, left_out: i64) {
+        self.has_result_field = true;
+        self.has_results |= !is_zero(result);
+        self.has_other_than_counts |= !is_zero(result) && *result != Value::Int(1);
+        if !is_zero(result) && !matches!(result, Value::Bool(_)) {
+            self.repeats += usize::from(argument == Some(result));
+            self.news += usize::from(argument != Some(result));
+        }
+        if let Some(number) = result.as_int().filter(|number| *number != 0) {
+            let amount = argument.and_then(Value::as_int).unwrap_or(left_out);
+            self.numbers += 1;
+            self.echoes += usize::from(amount == number);
+        }
+    }
+
     /// Results of 0 and 1 alone may be counts.
     pub fn mostly_repeats(&self) -> bool {
         self.has_other_than_counts && self.repeats >= self.news.max(1)
@@ -62,19 +80,8 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
             .iter()
             .filter_map(|at| table.whole(row, *at))
         {
-            habits.has_result_field = true;
-            habits.has_results |= !is_zero(&result);
-            habits.has_other_than_counts |= !is_zero(&result) && *result != Value::Int(1);
             let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
-            if !is_zero(&result) && !matches!(*result, Value::Bool(_)) {
-                habits.repeats += usize::from(argument == Some(&*result));
-                habits.news += usize::from(argument != Some(&*result));
-            }
-            if let Some(number) = result.as_int().filter(|number| *number != 0) {
-                let amount = argument.and_then(Value::as_int).unwrap_or(left_out);
-                habits.numbers += 1;
-                habits.echoes += usize::from(amount == number);
-            }
+            habits.see_result(&result, argument, left_out);
         }
         for role in [Role::Found, Role::Applied] {
             for column in roles.all(role) {
@@ -85,6 +92,10 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
                     (_, Usage::Reads) | (Role::Found, Usage::Writes | Usage::Swaps) => false,
                     _ => truth == Some(true),
                 };
+                let writes = calls.functions.all[call.f as usize].usage == Usage::Writes;
+                if writes && role == Role::Found && truth == Some(true) {
+                    habits.existed = Some(*column);
+                }
                 if answers && !habits.flags.contains(column) {
                     habits.flags.push(*column);
                 }

@@ -1,10 +1,14 @@
 //! Finds the responses that repeat another key than that of their request.
 
+use rustc_hash::FxHashMap;
+
 use super::calls::{Call, Calls};
+use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Role, is_zero};
+use crate::formats::map::{Map, word_of};
 use crate::history::Value;
 
 fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = &'a Value> {
@@ -12,22 +16,91 @@ fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = 
     cells.filter(|key| key.as_name() != Some(""))
 }
 
+/// Whether a request's key is this one, or a path such as `/kv/a` that ends with it.
+fn names(own: &Value, key: &Value) -> bool {
+    let path = own.as_name().filter(|text| text.contains('/'));
+    own == key
+        || path
+            .and_then(|path| path.strip_suffix(&*word_of(key)))
+            .is_some_and(|rest| rest.ends_with(['/', '=']))
+}
+
+/// Whether every call has this field, and mostly one path in it for each key of the responses.
+fn is_path_of_key(table: &Table, calls: &Calls, at: Col, answered: Col) -> bool {
+    let (mut paths, mut balance) = (FxHashMap::default(), 0);
+    for call in &calls.all {
+        let Some(path) = cells(table, call, at).next() else {
+            return false;
+        };
+        for key in cells(table, call, answered) {
+            balance += if names(path, key) { 1 } else { -1 };
+            if names(path, key) && *paths.entry(key.identity()).or_insert(path) != path {
+                return false;
+            }
+        }
+    }
+    balance > 0
+}
+
+/// A response without data, such as a 404, need not repeat the key. If only responses have a key,
+/// another field must then hold it.
+fn find_asked((table, roles): (&Table, &mut Roles), calls: &Calls, answered: Col) -> Settled<()> {
+    let left = Vec::from_iter(roles.left(table).into_iter().map(|(at, _)| at));
+    if let Some(at) = left
+        .iter()
+        .find(|at| is_path_of_key(table, calls, **at, answered))
+    {
+        roles.give(*at, Role::Key);
+        return Ok(());
+    }
+    let lacks_key = |call: &&Call| {
+        let mut keys = roles.all(Role::Key).iter();
+        keys.all(|at| call.rows().all(|row| table.cell(row, *at).is_none()))
+    };
+    let has_text =
+        |call: &Call, at: &Col| cells(table, call, *at).any(|value| value.as_name().is_some());
+    let mut lacking = calls.all.iter().filter(lacks_key);
+    let Some((row, call)) = lacking.find_map(|call| Some((call.rows().next()?, call))) else {
+        return Ok(());
+    };
+    let fields = left.iter().filter(|at| has_text(call, at));
+    let choices = fields.map(|at| Map::of_field(Role::Key, &table.columns[*at].path));
+    let found = format!("a call without `{}`", table.columns[answered].path);
+    Err(Refusal::of(
+        table,
+        row,
+        [&found, "a key in every request"],
+        choices,
+    ))
+}
+
 fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
     fields
         .iter()
-        .any(|at| cells(table, call, *at).any(|own| own == key))
+        .any(|at| cells(table, call, *at).any(|own| names(own, key)))
 }
 
 /// Takes the fields of responses out of the key, if the requests have one. Those that mostly repeat
 /// it are compared with it. Any other may be an encoding.
-pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) {
+pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) -> Settled<()> {
     let is_in_answer = |at: &Col| {
         table.lineage(*at).any(|at| {
             Role::Result.fits(&table.columns[at].name) || is_key_of_answer(&table.columns[at].name)
         })
     };
-    let (answered, asked): (Vec<Col>, Vec<Col>) =
+    if let Some(first) = roles.one(Role::Key).filter(|_| !table.map.names(Role::Key))
+        && roles.all(Role::Key).iter().all(is_in_answer)
+    {
+        find_asked((table, &mut *roles), calls, first)?;
+    }
+    let (mut answered, asked): (Vec<Col>, Vec<Col>) =
         roles.all(Role::Key).iter().copied().partition(is_in_answer);
+    // A map that names the key has left those of the responses without a role.
+    let left = roles.left(table).into_iter();
+    answered.extend(
+        left.filter(|(at, column)| Role::Key.fits(&column.name) && is_in_answer(at))
+            .map(|(at, _)| at),
+    );
     let balance = |at: Col| {
         let mut balance = 0;
         for call in &calls.all {
@@ -40,11 +113,15 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
     };
     for at in answered {
         match balance(at) {
-            Some(0..) => roles.repeated_keys.push(at),
+            Some(0..) => {
+                roles.give(at, Role::Key);
+                roles.repeated_keys.push(at);
+            }
             Some(_) if !table.map.names(Role::Key) => roles.give(at, Role::Ignore),
             _ => {}
         }
     }
+    Ok(())
 }
 
 /// The part of a response that shows it to be for another key.
