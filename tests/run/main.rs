@@ -66,6 +66,7 @@ mod on_demand;
 mod own_store;
 #[cfg(target_os = "linux")]
 mod promises;
+mod pytest;
 #[cfg(target_os = "linux")]
 mod real;
 #[cfg(target_os = "linux")]
@@ -143,6 +144,7 @@ fn main() -> std::process::ExitCode {
         secrets::TESTS,
         cluster_states::TESTS,
         on_demand::TESTS,
+        pytest::TESTS,
         saboteurs::TESTS,
         hosts::healing::TESTS,
         hosts::faults::TESTS,

@@ -14,11 +14,6 @@ use crate::{real, suites};
 pub const TESTS: &[Test] = tests![
     a_program_that_dies_in_a_fault_fails_the_run_and_leaves_nothing,
     [slow]
-    the_binary_writes_the_pytest_fixture,
-    only_a_failed_test_of_pytest_is_a_violation,
-    the_plugin_reports_errors_that_pytest_does_not_print,
-    parallel_tests_take_turns_with_the_fixture,
-    a_fault_of_a_modules_fixture_lasts_through_its_tests,
     a_test_ends_no_fault_of_a_parallel_test,
     a_mistake_in_a_test_command_is_neither_a_pass_nor_a_violation,
     a_program_starts_and_ends_faults,
@@ -40,128 +35,12 @@ pub const TESTS: &[Test] = tests![
     a_join_that_times_out_is_not_live_unless_its_command_was_starved,
 ];
 
-fn script(lab: &Lab, options: &[&str], script: &str) -> Ended {
+pub fn script(lab: &Lab, options: &[&str], script: &str) -> Ended {
     let program = ["--", "sh", "-ec", script];
     lab.faultbench(&[&["run", "--nodes=3", "--seed=1"], options, &program].concat())
 }
 
-const PLAIN: &str = "--without=disk,clock,relay";
-
-fn the_binary_writes_the_pytest_fixture() -> Outcome {
-    let lab = real::lab(&["pytest"])?;
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
-    let test = "def test_it(cluster):\n    assert cluster.leader().name in cluster.nodes\n";
-    fs::write(lab.path("test_it.py"), test).unwrap();
-    for mode in ["prepend", "importlib"] {
-        let pytest = format!("pytest -p no:faultbench --import-mode={mode} test_it.py");
-        expect(&script(&lab, &[PLAIN], &pytest), 0, "passed its tests");
-    }
-    fs::remove_dir_all(lab.path("faultbench")).unwrap();
-    fs::write(lab.path("conftest.py"), "own").unwrap();
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "Add these lines");
-    assert_eq!(fs::read(lab.path("conftest.py")).unwrap(), b"own");
-    Ok(())
-}
-
-fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
-    const NO_PROGRAM: &str = "import subprocess\ndef test_a(): subprocess.run(['./no-such'])";
-    let lab = real::lab(&["pytest"])?;
-    for (test, options, exit, said) in [
-        ("def test_a(): pass", "--no-such-flag", 4, "called wrongly"),
-        ("def test_a(): pass", "-k other", 4, "found no tests"),
-        ("import no_such_module", "", 4, "could not load"),
-        ("def test_a(typo): pass", "", 4, "in its own code"),
-        (NO_PROGRAM, "", 4, "in its own code"),
-        ("def test_a(): assert 0", "", 1, "failed a test command"),
-    ] {
-        fs::write(lab.path("test_a.py"), test).unwrap();
-        let pytest = format!("pytest {options} test_a.py");
-        expect(&script(&lab, &[PLAIN], &pytest), exit, said);
-    }
-    Ok(())
-}
-
-fn the_plugin_reports_errors_that_pytest_does_not_print() -> Outcome {
-    const WRONG_SCOPE: &str = "import pytest
-@pytest.fixture(scope='module')
-def seeded(cluster): pass
-def test_a(seeded): pass
-";
-    let lab = real::lab(&["pytest"])?;
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
-    let with_failure = format!("{WRONG_SCOPE}def test_b(): assert 0");
-    for (test, exit, said) in [
-        (WRONG_SCOPE, 4, "ScopeMismatch"),
-        ("def test_a(cluster): cluster.leader(typo=1)", 4, "typo"),
-        (&with_failure, 1, "failed a test command"),
-    ] {
-        fs::write(lab.path("test_a.py"), test).unwrap();
-        let pytest = "pytest -p no:faultbench -qq --tb=no -rN test_a.py";
-        expect(&script(&lab, &[PLAIN], pytest), exit, said);
-    }
-    Ok(())
-}
-
-/// The second process has begun its test's set-up while the first has its turn.
-fn parallel_tests_take_turns_with_the_fixture() -> Outcome {
-    let lab = real::lab(&["pytest"])?;
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
-    let tests = "import os, time, pytest
-def test_first(cluster):
-    with cluster.fault('pause:n2'):
-        os.mkdir('paused')
-        while not os.path.exists('waiting'): time.sleep(0.05)
-        time.sleep(0.5)
-        os.rmdir('paused')
-def test_second(request):
-    while not os.path.exists('paused'): time.sleep(0.05)
-    os.mkdir('waiting')
-    request.getfixturevalue('cluster')
-    assert not os.path.exists('paused')";
-    fs::write(lab.path("test_a.py"), tests).unwrap();
-    let both = "pytest -p no:faultbench test_a.py::test_first &
-        pytest -p no:faultbench test_a.py::test_second; wait $!";
-    expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
-
-    let with_fixture = format!(
-        "{tests}
-@pytest.fixture(scope='module')
-def seeded():
-    assert not os.path.exists('paused')
-def test_third(seeded, cluster): pass"
-    );
-    fs::write(
-        lab.path("test_a.py"),
-        with_fixture.replace("sleep(0.5)", "sleep(2)"),
-    )
-    .unwrap();
-    let both = "pytest -p no:faultbench test_a.py::test_first &
-        until [ -e paused ]; do sleep 0.05; done
-        pytest -p no:faultbench test_a.py::test_third; wait $!";
-    expect(&script(&lab, &[PLAIN], both), 0, "under 1 observed fault");
-    Ok(())
-}
-
-fn a_fault_of_a_modules_fixture_lasts_through_its_tests() -> Outcome {
-    let lab = real::lab(&["pytest"])?;
-    expect(&lab.faultbench(&["new", "pytest"]), 0, "conftest.py");
-    let tests = "import pytest, faultbench
-faults = []
-@pytest.fixture(scope='class')
-def down():
-    faults.append(faultbench.Cluster().start('kill:n2'))
-class TestWhileDown:
-    def test_first(self, down, cluster):
-        faults.append(cluster.start('pause:n3'))
-    def test_second(self, down, cluster):
-        assert [fault._has_ended() for fault in faults] == [False, True]
-def test_afterwards(cluster):
-    assert faults[0]._has_ended()";
-    fs::write(lab.path("test_a.py"), tests).unwrap();
-    let run = script(&lab, &[PLAIN], "pytest -p no:faultbench test_a.py");
-    expect(&run, 0, "under 2 observed faults");
-    Ok(())
-}
+pub const PLAIN: &str = "--without=disk,clock,relay";
 
 fn a_test_ends_no_fault_of_a_parallel_test() -> Outcome {
     let lab = Lab::new()?;

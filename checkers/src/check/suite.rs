@@ -33,6 +33,9 @@ pub const UNMET: &str = "request-unmet";
 /// The `f` of the event about a command that has failed because of its own set-up.
 #[doc(hidden)]
 pub const MISTAKE: &str = "command-mistake";
+/// What the plugin for pytest prints if other errors could hide a failed assertion.
+#[doc(hidden)]
+pub const FAILED_BY_ITSELF: &str = "faultbench: a test has failed by itself";
 /// The figure for the commands that are known to end, and did not. Absent if there are none.
 pub const HUNG: &str = "commands_hung";
 
@@ -122,7 +125,9 @@ impl Checker for Suite {
         let mut error = exit_error(op);
         *has_exited |= op.kind == OpType::Ok || error.is_some();
         if let Some(why) = self.excuses.remove(&call.number)
-            && error.take().is_some()
+            && error
+                .take_if(|error| !error.contains(FAILED_BY_ITSELF))
+                .is_some()
         {
             let name = printable(&op.f);
             let doubt = format!("{name} failed, perhaps on this error of faultbench: {why}");

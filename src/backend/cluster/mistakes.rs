@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use faultbench_checkers::check::suite::FAILED_BY_ITSELF;
+
 use super::command::NOT_EXECUTED;
 
 const NO_PROGRAM: &str = "could not start a program";
@@ -56,7 +58,7 @@ const PYTEST_WORDS: [(&str, &str); 8] = [
 ];
 
 /// How pytest's summary begins the reason of a failure that no store can cause.
-const OWN_ERRORS: [&str; 10] = [
+const OWN_ERRORS: [&str; 11] = [
     "FileNotFoundError",
     "PermissionError",
     "AttributeError: 'Cluster' object",
@@ -66,6 +68,7 @@ const OWN_ERRORS: [&str; 10] = [
     "NameError",
     "SyntaxError",
     "Failed: ScopeMismatch",
+    "Failed: Fixture \"",
     "Failed: async def functions",
 ];
 /// How a shell ends its message about a file or a program that a script names.
@@ -90,7 +93,10 @@ pub(super) fn find_in_success(output: &str) -> Option<&'static str> {
             .any(|word| counts(line, word))
     };
     let is_summary = counts(last, "skipped") && last.contains(" in ");
-    (is_summary && !summaries.any(has_run)).then_some(SKIPPED)
+    let marks = marks(&Vec::from_iter(output.lines()));
+    let is_progress =
+        last.ends_with("[100%]") && marks.chars().all(|mark| mark == 's') && !marks.is_empty();
+    (is_progress || is_summary && !summaries.any(has_run)).then_some(SKIPPED)
 }
 
 /// Continues a sentence about a command that has exited with an error. `argv` is empty unless the
@@ -98,7 +104,9 @@ pub(super) fn find_in_success(output: &str) -> Option<&'static str> {
 pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static str> {
     let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
     let last = &lines[lines.len().saturating_sub(LAST_LINES)..];
-    if last.iter().any(|line| line.starts_with(OF_PLUGIN)) || has_only_own_errors(&lines) {
+    if last.iter().any(|line| line.starts_with(FAILED_BY_ITSELF)) {
+        return None;
+    } else if last.iter().any(|line| line.starts_with(OF_PLUGIN)) || has_only_own_errors(&lines) {
         return Some(BROKEN);
     } else if lines.iter().any(|line| reports_failed_test(line)) {
         return None;
@@ -160,7 +168,8 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
                     .max(REASON_CHARS_MIN);
                 shown.starts_with(error) || shown.len() >= least && error.starts_with(shown)
             };
-            OWN_ERRORS.iter().any(begins)
+            // With parallel tests, the reason for a missing fixture begins with its file.
+            OWN_ERRORS.iter().any(begins) || shown.starts_with("file /") || lacks_variable(shown)
         }
         None => line.starts_with("ERROR ") && line.len() <= ROOMY_LINE_CHARS_MAX,
     };
@@ -178,20 +187,36 @@ fn has_only_own_errors(lines: &[&str]) -> bool {
     // A long name leaves no room for the reason, but each traceback ends with its place and kind.
     let raised = Vec::from_iter(lines.iter().filter_map(|line| raised_at(line)));
     let is_own_kind = |(file, kind): &(&str, &str)| {
-        let lacks_variable =
+        let is_of_environment =
             *kind == "KeyError" && (*file == "<frozen os>" || file.ends_with("/os.py"));
-        OWN_ERRORS.contains(kind) || lacks_variable
+        OWN_ERRORS.contains(kind) || is_of_environment
     };
     let are_own_kinds = raised.len() >= listed.len() && raised.iter().all(is_own_kind);
-    is_whole && !listed.is_empty() && (are_own_kinds || listed.into_iter().all(is_own))
+    let has_assertion = raised.iter().any(|(_, kind)| *kind == "AssertionError");
+    is_whole
+        && !has_assertion
+        && !listed.is_empty()
+        && (are_own_kinds || listed.into_iter().all(is_own))
 }
 
-/// Whether pytest shows no more than its progress, as in `..E [100%]`, with errors and no failures.
-fn has_only_unnamed_errors(lines: &[&str]) -> bool {
+/// Whether a reason is like `KeyError: 'STORE_URL'`.
+fn lacks_variable(reason: &str) -> bool {
+    let name = reason
+        .strip_prefix("KeyError: '")
+        .and_then(|rest| rest.strip_suffix('\''));
+    name.is_some_and(|name| name.contains('_') && name == name.to_uppercase())
+}
+
+/// The mark of each test in pytest's lines of progress, such as `..E [100%]`.
+fn marks(lines: &[&str]) -> String {
     let progress = lines.iter().filter(|line| line.ends_with("%]"));
-    let marks = String::from_iter(
-        progress.filter_map(|line| line.rsplit_once('[')?.0.split_whitespace().last()),
-    );
+    let marks = progress.filter_map(|line| line.rsplit_once('[')?.0.split_whitespace().last());
+    marks.collect()
+}
+
+/// Whether pytest shows no more than its progress, with errors and no failures.
+fn has_only_unnamed_errors(lines: &[&str]) -> bool {
+    let marks = marks(lines);
     marks.contains('E')
         && marks.chars().all(|mark| ".sxXE".contains(mark))
         && !lines
@@ -207,6 +232,7 @@ fn is_number(text: &str) -> bool {
 fn raised_at(line: &str) -> Option<(&str, &str)> {
     let (place, kind) = line.trim_end().split_once(": ")?;
     let (file, number) = place.rsplit_once(':')?;
+    let kind = kind.split_once(": ").map_or(kind, |(kind, _)| kind);
     (is_number(number) && !kind.contains(' ')).then_some((file, kind))
 }
 
@@ -228,8 +254,10 @@ fn reports_failed_test(line: &str) -> bool {
 
 /// pytest exits with 1 for an error in a fixture, and with parallel tests also for one in a file.
 fn has_pytest_errors(last: &[&str]) -> bool {
-    last.iter()
-        .any(|line| counts(line, "error") && line.contains(" in "))
+    last.iter().any(|line| {
+        counts(line, "error") && line.contains(" in ")
+            || line.starts_with("ERROR ") && line.contains(".py")
+    })
 }
 
 fn lacks_test_or_fixture(lines: &[&str]) -> bool {
@@ -268,8 +296,10 @@ mod tests {
     #[test]
     fn a_suite_that_has_only_skipped_has_not_passed() {
         assert_eq!(find_in_success("s\n= 1 skipped in 0.1s =\n"), Some(SKIPPED));
+        assert_eq!(find_in_success("ss   [100%]\n"), Some(SKIPPED));
         for output in [
             "",
+            ".s   [100%]",
             "1 passed, 1 skipped in 0.1s",
             "2 passed in 1s\n1 skipped in 1s",
         ] {
@@ -339,6 +369,8 @@ mod tests {
     fn an_error_in_the_code_of_a_test_is_a_mistake() {
         for output in [
             &summary("ERROR a.py::test_a"),
+            &summary("ERROR a.py::test_a - file /a.py, line 2"),
+            &summary("FAILED a.py::test_a - KeyError: 'STORE_URL'"),
             &summary("FAILED a.py::test_a - ModuleNotFou..."),
             "ERROR: a (unittest.loader._FailedTest.a)\nFAILED (errors=1)",
             "./a.sh: 3: Syntax error: end of file unexpected",

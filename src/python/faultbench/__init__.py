@@ -25,6 +25,11 @@ class Node:
     port: int | None
 
 
+class _Nodes(dict[str, Node]):
+    def __missing__(self, name: str) -> Node:
+        raise KeyError(f"there is no node {name}; the cluster has {', '.join(self)}")
+
+
 class Fault:
     """A fault that is in effect, or whose trigger is armed."""
 
@@ -65,9 +70,9 @@ class Cluster:
             raise FaultError("there is no cluster; start the tests with `faultbench run TARGET -- pytest`")
         port = os.environ.get("FAULTBENCH_PORT", "")
         pairs = (it.split("=") for it in os.environ["FAULTBENCH_ADDRESSES"].split())
-        self.nodes: dict[str, Node] = {
-            name: Node(name, ip, int(port) if port.isdigit() else None) for name, ip in pairs
-        }
+        self.nodes: dict[str, Node] = _Nodes(
+            (name, Node(name, ip, int(port) if port.isdigit() else None)) for name, ip in pairs
+        )
 
     def start(self, fault: str) -> Fault:
         """Starts a fault in the grammar of `--schedule`. It lasts until it is ended."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import traceback
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path
@@ -11,7 +12,7 @@ from typing import IO, Any
 
 import pytest
 
-from faultbench import Cluster, Fault, Node, _before_start, _started
+from faultbench import Cluster, Fault, FaultError, Node, _before_start, _started
 
 __all__ = [
     "cluster",
@@ -24,17 +25,19 @@ __all__ = [
 ]
 
 # No store can cause these errors.
-_OWN_KINDS = (ImportError, NameError, SyntaxError, FileNotFoundError, PermissionError, pytest.FixtureLookupError)
+_OWN_KINDS = (ImportError, SyntaxError, FileNotFoundError, PermissionError, pytest.FixtureLookupError)
 _WRONG_CALL = re.compile(r"\(\) (got an unexpected keyword|got multiple values|missing \d+ required|takes )")
-_OF_PYTEST = ("ScopeMismatch", "async def functions")
+_READS_VARIABLE = re.compile(r"\b(getenv|environ\.get)\(")
+_OF_PYTEST = ("ScopeMismatch", "async def functions", 'Fixture "')
 _OWN_OBJECTS = ("module ", *(f"'{kind.__name__}' object" for kind in (Cluster, Fault, Node)))
 
 # For each test or fixture that has the cluster, the faults that it holds.
 _holders: dict[object, list[Fault]] = {}
 # All entries are the same open file, which is locked until the last one is removed.
 _locks: list[IO[str]] = []
-# For each failure that lies in the tests themselves, its place and its error.
-_own_errors: list[str] = []
+# For each failure, its place and its error, with its kind.
+_failures: dict[str, str] = {}
+_last_lines: list[str] = []
 
 
 @contextmanager
@@ -120,39 +123,61 @@ def cluster() -> Iterator[Cluster]:
 def _is_own(failure: pytest.ExceptionInfo[BaseException]) -> bool:
     error = failure.value
     if isinstance(error, TypeError):
-        return _WRONG_CALL.search(str(error)) is not None
+        # Unpacked arguments may come from a response.
+        lines = "".join(frame.line or "" for frame in traceback.extract_tb(failure.tb, limit=-1))
+        is_wrong_call = _WRONG_CALL.search(str(error)) is not None and "*" not in lines
+        return is_wrong_call or _READS_VARIABLE.search(lines) is not None
     if isinstance(error, AttributeError):
         return str(error).startswith(_OWN_OBJECTS)
     if isinstance(error, KeyError):
-        return failure.traceback[-1].frame.f_globals.get("__name__") == "os"
+        return failure.traceback[-1].frame.f_globals.get("__name__") in ("os", "faultbench")
     if isinstance(error, pytest.fail.Exception):
         return str(error).startswith(_OF_PYTEST)
-    return isinstance(error, _OWN_KINDS)
+    # A variable may be unbound because the store never answered.
+    return isinstance(error, _OWN_KINDS) or type(error) is NameError
+
+
+def _kind(failure: pytest.ExceptionInfo[BaseException]) -> str:
+    """A failed assertion is `hidden` if the clean-up after it has raised another error."""
+    chain = [failure.value]
+    while (earlier := chain[-1].__context__) is not None and earlier not in chain:
+        chain.append(earlier)
+    if any(isinstance(error, FaultError) for error in chain):
+        return "fault"
+    if any(isinstance(error, AssertionError) for error in chain):
+        return "assertion" if isinstance(chain[0], AssertionError) else "hidden"
+    return "own" if _is_own(failure) else "other"
 
 
 @pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]
 def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     """Marks the report, which alone reaches the first process with `pytest -n`."""
     outcome = yield
-    if call.excinfo is not None and _is_own(call.excinfo):
-        outcome.get_result().faultbench_error = call.excinfo.exconly().partition("\n")[0]
+    if call.excinfo is not None:
+        report = outcome.get_result()
+        report.faultbench_kind = _kind(call.excinfo)
+        report.faultbench_error = call.excinfo.exconly().partition("\n")[0]
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    if report.failed and hasattr(report, "faultbench_error"):
-        error = f"{report.nodeid} ({report.when}): {report.faultbench_error}"
-        # The wheel and a `conftest.py` may both have loaded this plugin.
-        if error not in _own_errors:
-            _own_errors.append(error)
+    if report.failed and hasattr(report, "faultbench_kind"):
+        _failures[f"{report.nodeid} ({report.when}): {report.faultbench_error}"] = report.faultbench_kind
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    if session.testsfailed != len(_own_errors) or hasattr(session.config, "workerinput"):
-        _own_errors.clear()
+    first = {kind: failure for failure, kind in reversed(_failures.items())}
+    if hasattr(session.config, "workerinput"):
+        return
+    if list(first) == ["own"] and session.testsfailed == len(_failures):
+        _last_lines.append(f"faultbench: the tests have only errors of their own, as in {first['own']}")
+    elif "hidden" in first or ("assertion" in first and "fault" in first):
+        failure = first.get("hidden") or first["assertion"]
+        _last_lines.append(f"faultbench: a test has failed by itself: {failure}")
+    # The wheel and a `conftest.py` may both have loaded this plugin.
+    _failures.clear()
 
 
 def pytest_unconfigure() -> None:
     """Prints the last line, whatever the options for pytest's own output are."""
-    if _own_errors and "FAULTBENCH_RUN_DIR" in os.environ:
-        print(f"\nfaultbench: the tests have only errors of their own, as in {_own_errors[0]}")
-    _own_errors.clear()
+    if _last_lines and "FAULTBENCH_RUN_DIR" in os.environ:
+        print(f"\n{_last_lines.pop()}")
