@@ -61,9 +61,14 @@ impl<'a> Noise<'a> {
             }
         }
         let groups = recorded.groups.values();
-        noise.choices = groups
-            .flat_map(|group| noise.random_choices(group))
-            .collect();
+        let choices = BTreeSet::from_iter(groups.flat_map(|group| noise.random_choices(group)));
+        for (name, path, has_words) in choices {
+            // Two revisions may both happen to be numbers that the group has written.
+            let origins = noise.fields(name).get(&path).map(|field| &field.origins);
+            if has_words || origins.is_none_or(|origins| 2 * origins.written >= origins.count) {
+                noise.choices.insert((name, path));
+            }
+        }
         for (name, _) in &noise.choices {
             noise.ignored.learn_choice(name);
         }
@@ -199,8 +204,8 @@ impl<'a> Noise<'a> {
 
     /// The names of operations that have returned different things which the group had written.
     /// Unlike a new id or a time, such a choice may change what follows. A read of the dump has no
-    /// choice.
-    fn random_choices(&self, group: &'a Group) -> Vec<(&'a str, String)> {
+    /// choice. Each name comes with the path of those things, and whether they are words.
+    fn random_choices(&self, group: &'a Group) -> Vec<(&'a str, String, bool)> {
         let is_choice = |(request, difference): &Found<'_>| {
             let is_written =
                 |side: &Option<&Json>| side.is_some_and(|side| group.has_written_items(side));
@@ -215,7 +220,8 @@ impl<'a> Noise<'a> {
             operations.find_map(|(operation, (one, other))| {
                 let differences = self.ignored.in_responses(group, operation, [one, other]);
                 let (_, choice) = differences.into_iter().find(is_choice)?;
-                Some((&*operation.name, choice.path))
+                let has_words = choice.has_word_of(group);
+                Some((&*operation.name, choice.path, has_words))
             })
         };
         group

@@ -1,7 +1,7 @@
 //! Sorts a history's operations, dumps and replays by their groups.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
@@ -41,12 +41,20 @@ pub(super) struct Dump {
     pub end: Moment,
 }
 
+/// What a group's requests contain.
+pub(super) struct Index {
+    /// Each token, and whether a request has had it before any response.
+    pub tokens: FxHashMap<String, OnceLock<bool>>,
+    pub numbers: Vec<f64>,
+}
+
 #[derive(Default)]
 pub(super) struct Group {
     pub name: String,
     pub operations: Vec<Operation>,
     pub dumps: Vec<Dump>,
     pub instances: Vec<Instance>,
+    pub index: OnceLock<Index>,
     rounds: usize,
     is_busy: bool,
     /// An operation has followed one of unknown outcome, so nothing later can be judged.
@@ -152,6 +160,7 @@ impl Recorded {
             group.is_closed |= op.kind != OpType::Fail && group.unknown().is_some();
             if op.kind != OpType::Fail && !group.is_closed {
                 let (name, end, clock_steps) = (op.f.to_string(), Moment::of(op), self.clock_steps);
+                group.index.take();
                 group.operations.push(Operation {
                     name,
                     text,

@@ -10,6 +10,7 @@ use serde_json::Value as Json;
 use super::ignored::{Kind, Scope, with_ancestors};
 use super::learned::Ignored;
 use super::mismatch::Mismatch;
+use super::names::PARTIAL;
 use super::recorded::{Group, Recorded};
 use super::responses::{Reads, response_to};
 use super::samples::values_at;
@@ -47,6 +48,9 @@ impl Selection {
     /// `None` unless all have equally many different members, and as many as they can have.
     fn of(mismatch: &Mismatch<'_>, recorded: &Recorded) -> Option<Selection> {
         let (group, (_, name, path, kind)) = (mismatch.group, mismatch.signature());
+        if kind == Kind::Order {
+            return None;
+        }
         let mut dumps = Vec::<&Reads>::new();
         let (own, of_instances): (Vec<&Json>, Vec<&Json>) =
             if let Some(operation) = mismatch.operation {
@@ -152,7 +156,10 @@ pub(super) fn extract<'a>(
             .map(|mismatch| mismatch.signature().1),
     );
     let is_explained = |mismatch: &mut Mismatch<'a>| {
-        names.contains(mismatch.signature().1) && Selection::of(mismatch, recorded).is_some()
+        let (_, name, _, kind) = mismatch.signature();
+        // After an interrupted operation, the set itself has two possible states.
+        let is_open = mismatch.anomaly == PARTIAL && matches!(kind, Kind::Value | Kind::Names);
+        names.contains(name) && (is_open || Selection::of(mismatch, recorded).is_some())
     };
     found.extract_if(.., is_explained).collect()
 }

@@ -1,8 +1,11 @@
 //! Tells the data that clients have written from the values that a store makes up.
 
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+
 use serde_json::Value as Json;
 
-use super::recorded::{Group, Operation};
+use super::recorded::{Group, Index, Operation};
 use super::texts::{self, TOKENS_MAX, positions};
 
 const WORD_BYTES_MIN: usize = 3;
@@ -41,6 +44,36 @@ pub(super) fn number(value: &Json) -> Option<f64> {
 impl Group {
     /// Whether a request has had this text before any response, as an id from the store has not.
     pub fn has_sent(&self, text: &str) -> bool {
+        let tokens = &self.index().tokens;
+        let mut parts = text.split(|sign: char| !sign.is_alphanumeric());
+        match tokens.get(text) {
+            Some(is_first) => *is_first.get_or_init(|| self.is_first_in_request(text)),
+            None => {
+                parts.all(|part| part.is_empty() || tokens.contains_key(part))
+                    && self.is_first_in_request(text)
+            }
+        }
+    }
+
+    fn index(&self) -> &Index {
+        self.index.get_or_init(|| {
+            let texts = self.operations.iter().map(|operation| &operation.text);
+            let tokens = texts.flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric()));
+            let tokens = BTreeSet::from_iter(tokens.filter(|token| !token.is_empty()));
+            Index {
+                numbers: tokens
+                    .iter()
+                    .filter_map(|token| token.parse().ok())
+                    .collect(),
+                tokens: tokens
+                    .iter()
+                    .map(|token| ((*token).to_owned(), OnceLock::new()))
+                    .collect(),
+            }
+        })
+    }
+
+    fn is_first_in_request(&self, text: &str) -> bool {
         let mut operations = self.operations.iter();
         let Some(first) =
             operations.position(|operation| positions(&operation.text, text).next().is_some())
@@ -102,9 +135,7 @@ impl Group {
     /// Whether a request has a number that may have counted down to this one, also from seconds to
     /// milliseconds.
     pub fn has_little_more_than(&self, number: f64) -> bool {
-        let operations = self.operations.iter();
-        let tokens = operations.flat_map(|operation| texts::tokens(&operation.text));
-        let mut numbers = tokens.filter_map(|token| token.parse::<f64>().ok());
+        let mut numbers = self.index().numbers.iter().copied();
         let is_left_of = |whole: f64| (whole * LIFETIME_SHARE_MIN..=whole).contains(&number);
         numbers.any(|written| is_left_of(written) || is_left_of(1000.0 * written))
     }
@@ -155,9 +186,10 @@ impl Group {
 
     /// The operation that has first written the text, and the place in it.
     pub fn written_at(&self, text: &str) -> Option<(usize, usize)> {
+        if !self.has_sent(text) {
+            return None;
+        }
         let mut operations = self.operations.iter().enumerate();
-        let first = operations
-            .find_map(|(at, operation)| Some((at, positions(&operation.text, text).next()?)));
-        first.filter(|_| self.has_sent(text))
+        operations.find_map(|(at, operation)| Some((at, positions(&operation.text, text).next()?)))
     }
 }

@@ -283,6 +283,25 @@ fn a_choice_that_is_nearly_always_the_same_is_not_random() {
 }
 
 #[test]
+fn revisions_that_look_like_written_numbers_are_no_choice() {
+    let mut history = History::new(Json::Null, json!([]));
+    let responses = |first: u8| [first, first + 20, first + 40].map(|rev| json!({ "rev": rev }));
+    for response in responses(1) {
+        history.call(
+            "n1",
+            "PUT",
+            json!("PUT g1 2 3"),
+            (OpType::Ok, json!([response])),
+        );
+    }
+    history.dump(json!("lost"));
+    for (count, first) in [(1, 2), (5, 3)] {
+        history.instances(count, &responses(first), &[(3, json!("kept"))]);
+    }
+    assert_eq!(history.verdict(), DIFFERS);
+}
+
+#[test]
 fn what_follows_from_ids_or_from_an_ignored_order_is_noise() {
     let verdict = |[own, later, first, other]: [Json; 4]| {
         let mut history = History::new(Json::Null, json!([]));
