@@ -367,9 +367,11 @@ proptest! {
         let report = model.report();
         prop_assert_ne!(report.validity, Validity::Valid, "{:?}", report.warnings);
         // A number beside a random one is told by its place, where these bugs strike too often.
+        // So is one in a list that is only a little too small, as a lifetime is.
         let has = |own| model.traits.contains(&own);
         let is_sure = match model.data {
             Data::Words => true,
+            Data::Numbers if matches!(model.bug, Some(Bug::Shortens)) => false,
             Data::Numbers => !has(Trait::Timed) && !has(Trait::Columns),
             Data::Sums => false,
         };
