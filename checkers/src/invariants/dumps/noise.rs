@@ -137,11 +137,18 @@ impl<'a> Noise<'a> {
             }
             _ => difference.path.clone(),
         };
+        // Another request of the same name may have a map with data in this place.
+        if difference.kind == Kind::Value {
+            return self
+                .fields(name)
+                .get(&path)
+                .is_some_and(Field::holds_written_values);
+        }
         let has_field = self
             .fields(name)
             .within(&path)
             .any(|(_, field)| field.holds_written_values());
-        has_field || difference.kind != Kind::Value && self.has_written_parts(name, &path)
+        has_field || self.has_written_parts(name, &path)
     }
 
     /// Whether the texts or rows within a field hold written values beside others.

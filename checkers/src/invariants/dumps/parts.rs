@@ -26,6 +26,8 @@ const SUBSTRING_BYTES: usize = 4;
 struct Place {
     origins: Origins,
     compared: usize,
+    /// How often the token was written, or a whole number, and no part of a time or a hash.
+    as_data: usize,
     /// How often the reference instance had the token too, for the same group and for another.
     agreed: usize,
     agreed_by_chance: usize,
@@ -144,10 +146,14 @@ impl Parts {
             let placed = own.iter().take(TOKENS_MAX).flat_map(Text::placed);
             for (token, patterns) in placed.filter(|(token, _)| !token.contains(group)) {
                 let is_written = sample.group.has_sent(token);
+                let is_part = matches!(&patterns[1].1, Pattern::Around([_, before, after])
+                    if before == ":" && token.len() == 2 || [":", ".", "-"].contains(&after.as_str()));
+                let is_number = !is_part && token.parse::<u64>().is_ok();
                 for pattern in patterns {
                     let place = parts.places.entry(pattern).or_default();
                     place.origins.add(*sample, token, is_written);
                     place.compared += 1;
+                    place.as_data += usize::from(is_number || is_written);
                     place.agreed += usize::from(latest.contains(token));
                     place.agreed_by_chance += usize::from(earlier.contains(token));
                 }
@@ -185,6 +191,7 @@ impl Parts {
     pub fn has_unsteady_place(&self) -> bool {
         self.places.iter().any(|((_, pattern), place)| {
             matches!(pattern, Pattern::Exact(..))
+                && 2 * place.as_data > place.compared
                 && place.follows_operations()
                 && place.agreed < place.compared
                 && !place.holds_written_values()

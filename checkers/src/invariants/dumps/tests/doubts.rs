@@ -227,6 +227,20 @@ fn a_time_among_the_columns_of_a_row_is_noise() {
 }
 
 #[test]
+fn a_time_that_follows_from_a_written_lifetime_is_noise() {
+    let expiry = |minute: usize| json!({ "expires": format!("16:{}:07", 10 + minute) });
+    let mut history = History::new(Json::Null, json!([]));
+    for minute in 0..24 {
+        history.op(OpType::Ok, expiry(minute));
+    }
+    let later = |minute: usize| json!({ "expires": format!("16:{}:5{}", 10 + minute + minute / 23, minute % 9) });
+    history.dump(json!(1));
+    history.instances(1, &Vec::from_iter((0..24).map(later)), &[(24, json!(1))]);
+    history.instances(6, &Vec::from_iter((0..24).map(expiry)), &[(24, json!(1))]);
+    assert_eq!(history.verdict(), "valid");
+}
+
+#[test]
 fn written_data_within_a_varying_text_is_no_noise() {
     // The first instance has other timings and suffixes, and the last request gets `last`.
     let verdict = |text: fn(usize, usize) -> String, last: usize| {
