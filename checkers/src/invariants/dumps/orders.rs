@@ -21,6 +21,7 @@ const CORRELATION_IN_OPERATION_MAX: f64 = 0.6;
 /// The order of a set may differ between so many of its reads, but not that of a list.
 const CHANGED_PERCENT_MIN: usize = 40;
 const REPEATED_READS_MIN: usize = 8;
+const ROW_ENDS: [char; 2] = ['\n', ';'];
 const GROUPS_MAX: usize = 500;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -166,25 +167,44 @@ impl Group {
         members.max_by_key(|member| (is_word(&member.text), member.written_at))
     }
 
+    fn members_of_text(&self, text: &str) -> Vec<Member> {
+        let tokens = texts::tokens(text).take(TOKENS_MAX);
+        tokens
+            .filter_map(|token| self.member(token.to_owned()))
+            .collect()
+    }
+
     fn lists(&self, response: &Json, path: &str) -> Lists {
-        let list = |(depth, value): (usize, &Json)| {
-            let members = match value {
+        let mut lists = Lists::new();
+        for (depth, value) in values_at(response, path) {
+            match value {
                 Json::Array(rows) => {
                     let rows = rows.iter().take(TOKENS_MAX).enumerate();
-                    Vec::from_iter(rows.filter_map(|(at, row)| self.member_of_row(row, at)))
+                    lists.push((
+                        depth,
+                        rows.filter_map(|(at, row)| self.member_of_row(row, at))
+                            .collect(),
+                    ));
+                }
+                Json::String(text) if text.trim().contains(ROW_ENDS) => {
+                    let rows = text.split(ROW_ENDS).take(TOKENS_MAX);
+                    let rows = Vec::from_iter(rows.map(|row| self.members_of_text(row)));
+                    lists.push((
+                        depth,
+                        rows.iter()
+                            .filter_map(|row| row.iter().max().cloned())
+                            .collect(),
+                    ));
+                    lists.extend(rows.into_iter().map(|row| (depth + 1, row)));
                 }
                 Json::String(text) if !self.has_sent(text) => {
-                    let tokens = texts::tokens(text).take(TOKENS_MAX);
-                    Vec::from_iter(tokens.filter_map(|token| self.member(token.to_owned())))
+                    lists.push((depth, self.members_of_text(text)))
                 }
-                _ => return None,
-            };
-            (members.len() > 1).then_some((depth, members))
-        };
-        values_at(response, path)
-            .into_iter()
-            .filter_map(list)
-            .collect()
+                _ => {}
+            }
+        }
+        lists.retain(|(_, members)| members.len() > 1);
+        lists
     }
 
     /// The members of a list as often, and in the order, as requests have had them.

@@ -37,6 +37,20 @@ pub(super) fn members(group: &Group, response: &Json, path: &str, kind: Kind) ->
     members
 }
 
+/// The dumps of the store, and those of its reference instances, at the position of a mismatch.
+fn dumps_at<'a>(mismatch: &Mismatch<'a>) -> [Vec<&'a Reads>; 2] {
+    let Mismatch {
+        group, position, ..
+    } = *mismatch;
+    let own = group.dumps.iter().filter(|dump| dump.position == position);
+    let others = group.instances.iter().flat_map(|instance| &instance.dumps);
+    let others = others.filter(|(at, _)| *at == position);
+    [
+        own.map(|dump| &dump.reads).collect(),
+        others.map(|(_, reads)| reads).collect(),
+    ]
+}
+
 /// What the store and the reference instances have shown in the place of a mismatch.
 struct Selection {
     of_instances: BTreeSet<Vec<String>>,
@@ -51,39 +65,21 @@ impl Selection {
         if kind == Kind::Order {
             return None;
         }
-        let mut dumps = Vec::<&Reads>::new();
-        let (own, of_instances): (Vec<&Json>, Vec<&Json>) =
-            if let Some(operation) = mismatch.operation {
-                let at = mismatch.position.operations - 1;
-                let responses = group
-                    .instances
-                    .iter()
-                    .filter_map(|instance| instance.responses.get(at));
-                (
-                    operation.responses.as_deref().into_iter().collect(),
-                    responses.map(|json| &**json).collect(),
-                )
-            } else {
-                let own = group
-                    .dumps
-                    .iter()
-                    .filter(|dump| dump.position == mismatch.position);
-                dumps.extend(own.map(|dump| &dump.reads));
-                let count = dumps.len();
-                let others = group.instances.iter().flat_map(|instance| &instance.dumps);
-                dumps.extend(
-                    others
-                        .filter(|(at, _)| *at == mismatch.position)
-                        .map(|(_, reads)| reads),
-                );
-                let responses = |dumps: &[_]| {
-                    dumps
-                        .iter()
-                        .filter_map(|reads: &&_| response_to(reads, name))
-                        .collect()
-                };
-                (responses(&dumps[..count]), responses(&dumps[count..]))
-            };
+        let dumps = dumps_at(mismatch);
+        let [own, of_instances] = if let Some(operation) = mismatch.operation {
+            let (at, instances) = (mismatch.position.operations - 1, group.instances.iter());
+            let others = instances.filter_map(|instance| Some(&**instance.responses.get(at)?));
+            [
+                Vec::from_iter(operation.responses.as_deref()),
+                others.collect(),
+            ]
+        } else {
+            dumps.each_ref().map(|all| {
+                all.iter()
+                    .filter_map(|reads| response_to(reads, name))
+                    .collect()
+            })
+        };
         let lists = |responses: Vec<&Json>| {
             BTreeSet::from_iter(
                 responses
@@ -100,8 +96,8 @@ impl Selection {
         if all.len() < 2 || !all.iter().all(is_alike) {
             return None;
         }
-        let is_shown_elsewhere = !dumps.is_empty()
-            && dumps.iter().all(|reads| {
+        let is_shown_elsewhere = mismatch.operation.is_none()
+            && dumps.iter().flatten().all(|reads| {
                 let text =
                     String::from_iter(reads.iter().map(|(_, response)| response.to_string()));
                 all.iter()
