@@ -218,7 +218,7 @@ fn a_delete_is_judged_although_writes_only_acknowledge() {
 }
 
 #[test]
-fn a_write_cannot_miss_a_key_that_exists() {
+fn a_write_must_be_right_about_whether_its_key_existed() {
     let put =
         |value: u8, found: bool| json!({ "op": "put", "key": "a", "value": value, "found": found });
     let get = json!({ "op": "get", "key": "a", "result": 3, "found": true });
@@ -227,6 +227,10 @@ fn a_write_cannot_miss_a_key_that_exists() {
         expect(&[], &history, exit, said);
         expect(&["--map", "void=put"], &history, 0, "valid");
     }
+    let delete = json!({ "op": "delete", "key": "a", "found": true });
+    let history = in_turn(&[put(1, false), delete, put(3, true), get]);
+    expect(&[], &history, 2, "valid with --map 'void=put'");
+    expect(&["--map", "found=found"], &history, 1, "Impossible result");
 }
 
 #[test]

@@ -20,6 +20,7 @@ mod leftovers;
 mod omitted;
 mod outcomes;
 mod parts;
+mod presence;
 mod refusal;
 mod roles;
 mod sequence;
@@ -209,7 +210,11 @@ impl Layout {
             .rivals
             .extend(wrapped::rivals(&layout.data(), &layout.calls));
         layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
-        layout.impossible = Impossible::find(&layout.data(), &layout.calls, &mut guesses.rivals);
+        layout.impossible = Impossible::find(
+            &layout.data(),
+            (&layout.calls, &layout.clock),
+            &mut guesses.rivals,
+        );
         layout.describe(guesses);
         Ok(layout)
     }
@@ -326,7 +331,8 @@ impl Layout {
         let row = row.unwrap_or_default();
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
-        let (found, has_created) = (data.found_by_refusal(&call), data.has_created(&call));
+        let found = data.found_by_refusal(&call);
+        let has_created = data.has_found_key(&call) == Some(false);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
             _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),

@@ -134,9 +134,7 @@ impl Clues {
             Value::Bool(false)
                 if op.kind == OpType::Ok && Usage::of(&op.f) == Some(Usage::Updates) =>
             {
-                if !self.declining_updates.contains(&*op.f) {
-                    self.declining_updates.insert(op.f.to_string());
-                }
+                self.declining_updates.insert(op.f.to_string());
             }
             Value::Map(_) if op.kind == OpType::Invoke && swaps::has_object(op) => {
                 if let Some([_, new]) = swaps::arguments(value) {

@@ -305,19 +305,21 @@ impl Data<'_> {
         }
     }
 
-    /// Whether a successful write says that its key did not exist, as others say that theirs did.
-    pub fn has_created(&self, call: &Call) -> bool {
+    /// Whether a successful write says that its key existed, if some writes say so.
+    pub fn has_found_key(&self, call: &Call) -> Option<bool> {
         let (f, habits) = (
             &self.functions[call.f as usize].name,
             &self.habits[call.f as usize],
         );
-        let flag = habits.existed.zip(call.answered());
-        flag.and_then(|(at, row)| lexicon::truth(self.table.cell(row, at)?)) == Some(false)
-            && call.outcome == Meaning::Ok
+        let is_judged = call.outcome == Meaning::Ok
             && ["put", "set", "write"].contains(&&**f)
             && !habits.has_results
             && !self.roles.has(Role::Version)
-            && !self.table.map.is_void(f)
+            && !self.table.map.is_void(f);
+        lexicon::truth(
+            self.table
+                .cell(call.answered()?, habits.existed.filter(|_| is_judged)?)?,
+        )
     }
 
     /// The elements that a drain with an unknown outcome lists.

@@ -3,8 +3,10 @@
 use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
+use super::clock::Clock;
 use super::data::Data;
-use super::table::Col;
+use super::presence;
+use super::table::{Col, Row};
 use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::history::Value;
@@ -17,11 +19,33 @@ const ERRORS_MAX: usize = 32;
 pub(super) struct Impossible {
     /// The keys that may exist without a value, because a client has written nothing or "" to them.
     blank_keys: FxHashSet<String>,
+    /// The answers of the writes that have found a key which cannot have existed.
+    writes: FxHashSet<Row>,
 }
 
 fn key_of(data: &Data, call: &Call) -> String {
     let key = data.key(call).ok().flatten();
     key.unwrap_or_default().identity()
+}
+
+/// Adds another reading than that in which the field has this role, unless the map gives it that.
+fn offer(
+    data: &Data,
+    rivals: &mut Vec<Rival>,
+    question: String,
+    (role, column): (Role, Col),
+    other: Map,
+) {
+    let path = &data.table.columns[column].path;
+    let rival = Rival {
+        question,
+        this: Map::of_field(role, path),
+        other,
+        is_stricter: false,
+    };
+    if !data.table.map.fields.contains(&(role, path.clone())) && !rivals.contains(&rival) {
+        rivals.push(rival);
+    }
 }
 
 impl Data<'_> {
@@ -51,39 +75,60 @@ impl Data<'_> {
     }
 }
 
+/// A write's result that is not its argument may mean nothing, or be an error.
+fn offer_for_echoes(data: &Data, calls: &Calls, rivals: &mut Vec<Rival>) {
+    let mut offer =
+        |question, role, column, other| offer(data, rivals, question, (role, column), other);
+    let (mut errors, mut field) = (Map::default(), None);
+    for call in &calls.all {
+        if let Some((column, result)) = data.broken_echo(call) {
+            let f = &data.functions[call.f as usize].name;
+            let question = format!("whether `{f}` must repeat its argument");
+            offer(question, Role::Result, column, Map::of_void(f));
+            if errors.words.len() < ERRORS_MAX {
+                let path = &data.table.columns[*field.insert(column)].path;
+                errors.add(&Map::of_word(path, &word_of(&result), Meaning::Info.name()));
+            }
+        }
+    }
+    if let Some(column) = field {
+        let question = "whether a write's result is an error if it is not its argument";
+        offer(question.to_owned(), Role::Result, column, errors);
+    }
+}
+
 impl Impossible {
     /// Adds the readings in which these successes are possible to `rivals`.
-    pub fn find(data: &Data, calls: &Calls, rivals: &mut Vec<Rival>) -> Impossible {
-        let mut offer = |question: String, role: Role, column: Col, other: Map| {
-            let path = &data.table.columns[column].path;
-            let rival = Rival {
-                question,
-                this: Map::of_field(role, path),
-                other,
-                is_stricter: false,
-            };
-            if !data.table.map.fields.contains(&(role, path.clone())) && !rivals.contains(&rival) {
-                rivals.push(rival);
+    pub fn find(
+        data: &Data,
+        (calls, clock): (&Calls, &Clock),
+        rivals: &mut Vec<Rival>,
+    ) -> Impossible {
+        offer_for_echoes(data, calls, rivals);
+        let mut offer =
+            |question, role, column, other| offer(data, rivals, question, (role, column), other);
+        let mut found = Impossible::default();
+        // A flag that is always true may be no answer at all.
+        let has_varied = calls
+            .all
+            .iter()
+            .any(|call| data.has_found_key(call) == Some(false));
+        for call in presence::impossible_writes(data, calls, clock)
+            .into_iter()
+            .filter(|_| has_varied)
+        {
+            let (f, habits) = (
+                &data.functions[call.f as usize].name,
+                &data.habits[call.f as usize],
+            );
+            if let Some(column) = habits.existed {
+                let question = format!("whether `{f}` says that its key existed");
+                offer(question, Role::Found, column, Map::of_void(f));
             }
-        };
-        let (mut errors, mut field) = (Map::default(), None);
-        for call in &calls.all {
-            if let Some((column, result)) = data.broken_echo(call) {
-                let f = &data.functions[call.f as usize].name;
-                let question = format!("whether `{f}` must repeat its argument");
-                offer(question, Role::Result, column, Map::of_void(f));
-                if errors.words.len() < ERRORS_MAX {
-                    let path = &data.table.columns[*field.insert(column)].path;
-                    errors.add(&Map::of_word(path, &word_of(&result), Meaning::Info.name()));
-                }
-            }
-        }
-        if let Some(column) = field {
-            let question = "whether a write's result is an error if it is not its argument";
-            offer(question.to_owned(), Role::Result, column, errors);
+            found.writes.extend(call.answered());
         }
         let Some(flag) = calls.all.iter().find_map(|call| data.flag_of_null(call)) else {
-            return Impossible::default();
+            return found;
         };
         let is_miss =
             |call: &Call| data.usage(call) == Usage::Reads && data.flag(call) == Some(false);
@@ -107,13 +152,18 @@ impl Impossible {
                 && data.stored(call).is_none_or(|value| is_zero(&value))
         };
         let blank = calls.all.iter().filter(writes_blank);
-        Impossible {
-            blank_keys: blank.map(|call| key_of(data, call)).collect(),
-        }
+        found.blank_keys = blank.map(|call| key_of(data, call)).collect();
+        found
     }
 
     /// The part of a success that no store can return.
     pub fn in_response(&self, data: &Data, call: &Call) -> Option<Value> {
+        if call
+            .answered()
+            .is_some_and(|row| self.writes.contains(&row))
+        {
+            return Some(Value::Map(vec![(Value::str("found"), Value::Bool(true))]));
+        }
         let Some(flag) = data.flag_of_null(call) else {
             return data.broken_echo(call).map(|(_, result)| result);
         };

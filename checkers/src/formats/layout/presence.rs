@@ -1,0 +1,82 @@
+//! Finds the writes that say that their key existed, although every earlier write had been deleted.
+//! No model has such an operation.
+
+use rustc_hash::FxHashMap;
+
+use super::calls::{Call, Calls};
+use super::clock::Clock;
+use super::data::Data;
+use super::table::Row;
+use crate::formats::lexicon::{Meaning, Role, Usage};
+
+/// The start and the end of a call. One of unknown outcome never ends.
+type Span = (i128, i128);
+
+#[derive(Default)]
+struct Key<'c> {
+    writes: Vec<(Span, &'c Call)>,
+    deletes: Vec<Span>,
+}
+
+fn span(data: &Data, clock: &Clock, call: &Call) -> Option<Span> {
+    let fields = (data.table, data.roles);
+    let (start, end) = if data.roles.are_events {
+        let time = |row: Row| clock.exact(fields, row, Role::Time).unwrap_or(row as i128);
+        (time(call.asked()?), call.answered().map(time))
+    } else {
+        let span = clock.span(fields, call.asked()?).ok()?;
+        (span.start, span.end)
+    };
+    Some((
+        start,
+        end.filter(|_| call.outcome == Meaning::Ok)
+            .unwrap_or(i128::MAX),
+    ))
+}
+
+pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock) -> Vec<&'c Call> {
+    if data.habits.iter().all(|habits| habits.existed.is_none()) {
+        return Vec::new();
+    }
+    let mut keys = FxHashMap::<String, Key>::default();
+    for call in calls
+        .all
+        .iter()
+        .filter(|call| data.usage(call) != Usage::Reads)
+    {
+        let key = data.key(call).ok().flatten().unwrap_or_default();
+        let key = keys.entry(key.identity()).or_default();
+        let span = span(data, clock, call).unwrap_or((i128::MIN, i128::MAX));
+        if !data.functions[call.f as usize].removes() {
+            key.writes.push((span, call));
+        } else if span.1 < i128::MAX && data.flag(call) != Some(false) {
+            key.deletes.push(span);
+        }
+    }
+    let mut found = Vec::new();
+    for Key {
+        mut writes,
+        mut deletes,
+    } in keys.into_values()
+    {
+        writes.sort_by_key(|(span, _)| *span);
+        deletes.sort_by_key(|(_, end)| *end);
+        let (mut deletes, mut deleted_before) = (deletes.into_iter().peekable(), i128::MIN);
+        // The latest end among the writes that have begun earlier.
+        let mut written_until = None;
+        for (at, ((start, end), call)) in writes.iter().enumerate() {
+            while let Some((begun, _)) = deletes.next_if(|(_, ended)| ended < start) {
+                deleted_before = deleted_before.max(begun);
+            }
+            let overlaps_next = writes.get(at + 1).is_some_and(|((next, _), _)| next <= end);
+            if data.has_found_key(call) == Some(true)
+                && written_until < Some(deleted_before)
+                && !overlaps_next
+            {
+                found.push(*call);
+            }
+            written_until = written_until.max(Some(*end));
+        }
+    }
+    found
+}
