@@ -77,7 +77,23 @@ impl<'a> Noise<'a> {
                 noise.learn_from_instances(group, &group.instances[0], other);
             }
         }
+        noise.learn_constants();
         noise
+    }
+
+    /// A value such as a boot id differs between instances, and so changes with each restart. A
+    /// read that has seldom had it is judged by the other requests.
+    fn learn_constants(&mut self) {
+        for (name, path, kind) in self.ignored.entries() {
+            let own = self.fields.get(name).and_then(|fields| fields.get(&path));
+            let mut all = self.fields.values().filter_map(|fields| fields.get(&path));
+            if kind == Kind::Value
+                && own.is_some_and(Field::may_be_constant)
+                && all.any(Field::is_constant)
+            {
+                self.ignored.learn(name, path, kind, Scope::OneNode);
+            }
+        }
     }
 
     fn fields(&mut self, name: &'a str) -> &Fields<'a> {
@@ -195,15 +211,9 @@ impl<'a> Noise<'a> {
                 .or_insert(true) &= later > earlier;
         }
         if !self.is_in_data(group, name, &difference, scope) {
-            let is_constant = difference.kind == Kind::Value
-                && self
-                    .fields(name)
-                    .get(&difference.path)
-                    .is_some_and(Field::is_constant);
             if difference.kind == Kind::Value {
                 self.parts(name, &difference.path);
             }
-            let scope = if is_constant { Scope::OneNode } else { scope };
             self.ignored
                 .learn(name, difference.path, difference.kind, scope);
         }

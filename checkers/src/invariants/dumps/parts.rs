@@ -64,6 +64,7 @@ impl Text<'_> {
     fn placed(&self) -> Vec<(&str, [(usize, Pattern); 2])> {
         let separators = texts::separators(&self.text);
         let mut distinct = separators.clone();
+        distinct.sort_unstable();
         distinct.dedup();
         let [exact, distinct] = [&separators, &distinct].map(|all| all.join("a"));
         let placed = texts::tokens(&self.text)
@@ -241,7 +242,21 @@ impl Parts {
             let place = exact.filter(is_known).or(self.places.get(&around))?;
             (place.holds_written_values() && group.has_sent(token)).then_some((token, place))
         };
-        text.placed().into_iter().filter_map(with_place).collect()
+        let placed = if self.has_written_values { text.placed() } else { Vec::new() };
+        placed.into_iter().filter_map(with_place).collect()
+    }
+
+    /// Those tokens, and the written ones that are no numbers, wherever they are.
+    fn members<'t>(&self, group: &Group, texts: &'t [Text<'_>]) -> Vec<&'t str> {
+        let of_text = |text: &'t Text<'_>| {
+            let placed = self.written_in(group, text);
+            texts::tokens(&text.text).filter(move |token| {
+                let is_name = token.contains(char::is_alphabetic) && !token.contains(&group.name);
+                is_name && group.has_sent(token)
+                    || placed.iter().any(|(own, _)| std::ptr::eq(*own, *token))
+            })
+        };
+        texts.iter().flat_map(of_text).collect()
     }
 
     /// Where and how the written tokens at the path differ, whatever rows they are in.
@@ -251,9 +266,7 @@ impl Parts {
         responses: [&'v Json; 2],
         path: &'p str,
     ) -> Option<(&'p str, Kind, [&'v Json; 2])> {
-        let texts = self
-            .has_written_values
-            .then(|| responses.map(|response| texts_at(response, path)))?;
+        let texts = responses.map(|response| texts_at(response, path));
         if texts[0].len() != texts[1].len() {
             return None;
         }
@@ -271,12 +284,7 @@ impl Parts {
             let sides = [0, 1].map(|side| texts[side][lacking[side].unwrap_or(first)].value);
             return Some((path, Kind::Value, sides));
         }
-        let [mut own, mut others] = [0, 1].map(|side| {
-            let written = texts[side]
-                .iter()
-                .flat_map(|text| self.written_in(group, text));
-            Vec::from_iter(written.map(|(token, _)| token))
-        });
+        let [mut own, mut others] = [0, 1].map(|side| self.members(group, &texts[side]));
         let differs = own != others;
         own.sort_unstable();
         others.sort_unstable();
@@ -296,9 +304,7 @@ impl Parts {
             .find_map(|above| {
                 let holds_several = |value: &&Json| {
                     let texts = texts_at(value, &path[above.len()..]);
-                    let tokens = texts.iter().flat_map(|text| self.written_in(group, text));
-                    !value.is_object()
-                        && BTreeSet::from_iter(tokens.map(|(token, _)| token)).len() > 1
+                    !value.is_object() && BTreeSet::from_iter(self.members(group, &texts)).len() > 1
                 };
                 let [one, other] = responses.map(|response| {
                     let values = values_at(response, above).into_iter();

@@ -36,6 +36,8 @@ pub(super) struct Dump {
     pub is_retry: bool,
     /// The number of its group's dumps so far that were no retries.
     pub round: usize,
+    /// The number of events before it that may have restarted a node.
+    pub restarts: usize,
     /// Each read with a remembered value, and how it was sent.
     pub sent: Vec<(String, String)>,
     pub end: Moment,
@@ -102,6 +104,7 @@ pub(super) struct Recorded {
     /// For each node that was asked for its own copy, whether it has ever shown one.
     pub copies: BTreeMap<String, bool>,
     clock_steps: usize,
+    restarts: usize,
     invoked: FxHashMap<Process, Invocation>,
     /// Whether each kind of operation has ever succeeded.
     successes: BTreeMap<String, bool>,
@@ -253,6 +256,7 @@ impl Recorded {
             is_local: !invocation.text.is_empty(),
             is_retry: invocation.text == RETRY,
             round: 0,
+            restarts: self.restarts,
             sent: invocation.sent,
             end: Moment::of(op),
         };
@@ -291,6 +295,7 @@ impl Recorded {
             _ if op.process == Process::NEMESIS => {
                 self.serving.clear();
                 self.starts.note_fault();
+                self.restarts += 1;
                 match field("event").zip(field("what")) {
                     Some(("begin", what)) => {
                         self.events.push((op.index, what.to_owned()));
@@ -328,6 +333,7 @@ impl Recorded {
             // The post-recovery check restarts nodes too.
             _ => {
                 self.starts.note_fault();
+                self.restarts += 1;
                 true
             }
         };

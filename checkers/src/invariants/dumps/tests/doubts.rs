@@ -316,6 +316,18 @@ fn revisions_that_look_like_written_numbers_are_no_choice() {
 }
 
 #[test]
+fn the_order_of_lines_is_learned_although_their_revisions_vary() {
+    for (on_others, expected) in [("b 8\na 7", "valid"), ("a 7\nb 8", CHANGED)] {
+        let mut history = History::new(Json::Null, json!([]));
+        history.call("n1", "PUT", json!("PUT a b"), (OpType::Ok, json!([0])));
+        history.dump(json!("a 1\nb 2")).dump(json!("b 2\na 1"));
+        history.instances(1, &[json!(0)], &[(1, json!("a 4\nb 5"))]);
+        history.instances(12, &[json!(0)], &[(1, json!(on_others))]);
+        assert_eq!(history.verdict(), expected);
+    }
+}
+
+#[test]
 fn what_follows_from_ids_or_from_an_ignored_order_is_noise() {
     let verdict = |[own, later, first, other]: [Json; 4]| {
         let mut history = History::new(Json::Null, json!([]));
