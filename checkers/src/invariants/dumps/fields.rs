@@ -22,9 +22,6 @@ pub(super) struct Field<'a> {
     pub has_columns: bool,
     /// The store's value and that of the first reference instance.
     pairs: Vec<[&'a Json; 2]>,
-    /// The store's first value after each number of restarts, and whether another has followed.
-    firsts: BTreeMap<usize, &'a Json>,
-    has_changed: bool,
     /// The number of values that a request has given to a field of this name.
     given: usize,
 }
@@ -39,13 +36,9 @@ impl Field<'_> {
             || self.origins.are_written()
     }
 
-    /// Whether it has one value for all groups until a restart, as a boot id has.
+    /// Whether the reference instance has one value for all of many groups, as with a boot id.
     pub fn is_constant(&self) -> bool {
-        self.pairs.len() >= CONSTANT_SAMPLES_MIN && self.may_be_constant()
-    }
-
-    pub fn may_be_constant(&self) -> bool {
-        !self.has_changed
+        self.pairs.len() >= CONSTANT_SAMPLES_MIN
             && self
                 .pairs
                 .windows(2)
@@ -148,8 +141,6 @@ impl<'a> Fields<'a> {
                 // A written word is compared in any case.
                 if number(own).is_none_or(|value| value > 0.0) && !group.has_word_in(own) {
                     field.pairs.extend(expected.map(|expected| [own, expected]));
-                    field.has_changed |= expected.is_some()
-                        && *field.firsts.entry(sample.restarts).or_insert(own) != own;
                 }
             }
         }

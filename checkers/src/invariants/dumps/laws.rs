@@ -231,8 +231,9 @@ impl Model {
         document
     }
 
-    fn run(&self, checker: &mut Dumps) {
-        let mut index = 0;
+    /// The part of the run before its restart if `time` is 0, and otherwise that after it.
+    fn run(&self, checker: &mut Dumps, time: usize) {
+        let mut index = 1000 * time as u64;
         let mut call = |group: usize, node: usize, f: &'static str, sent: Json, response: Json| {
             for (kind, json) in [(OpType::Invoke, sent), (OpType::Ok, response)] {
                 index += 1;
@@ -261,28 +262,22 @@ impl Model {
                     .unwrap();
             }
         };
-        call(
-            0,
-            0,
-            DUMP,
-            Json::Null,
-            json!({ READ: { ERROR: "no such document" } }),
-        );
+        if time == 0 {
+            call(
+                0,
+                0,
+                DUMP,
+                Json::Null,
+                json!({ READ: { ERROR: "no such document" } }),
+            );
+        }
         for group in 1..=GROUPS {
-            for written in self.written(group) {
-                call(
-                    group,
-                    0,
-                    "ADD",
-                    json!(format!("ADD g{group} {written} 3600")),
-                    json!(["OK"]),
-                );
+            for written in self.written(group).into_iter().filter(|_| time == 0) {
+                let sent = json!(format!("ADD g{group} {written} 3600"));
+                call(group, 0, "ADD", sent, json!(["OK"]));
             }
-            for (node, time, how) in [
-                (0, 0, Json::Null),
-                (0, 1, json!(LOCAL)),
-                (1, 1, json!(LOCAL)),
-            ] {
+            for node in 0..=time {
+                let how = if time == 0 { Json::Null } else { json!(LOCAL) };
                 let dump = self.dump(Place {
                     process: 0,
                     node,
@@ -296,7 +291,13 @@ impl Model {
 
     fn report(&self) -> Report {
         let mut checker = Box::<Dumps>::default();
-        self.run(&mut checker);
+        self.run(&mut checker, 0);
+        checker.event(&Op {
+            process: Process::NEMESIS,
+            f: "kill".into(),
+            ..Op::default()
+        });
+        self.run(&mut checker, 1);
         for (process, group) in
             (1..=INSTANCES).flat_map(|process| (1..=GROUPS).map(move |group| (process, group)))
         {

@@ -15,8 +15,8 @@ use super::names::GROUP;
 use super::parts::Parts;
 use super::recorded::{Group, Recorded};
 use super::responses::{Reads, is_refusal};
-use super::samples::DISTINCT_VALUES_MIN;
-use super::written::number;
+use super::samples::{DISTINCT_VALUES_MIN, values_at};
+use super::written::{number, text_of};
 
 /// One thing can hide another: the order of rows shows only once their ids are ignored.
 const LEARNING_ROUNDS: usize = 3;
@@ -85,15 +85,29 @@ impl<'a> Noise<'a> {
     /// read that has seldom had it is judged by the other requests.
     fn learn_constants(&mut self) {
         for (name, path, kind) in self.ignored.entries() {
-            let own = self.fields.get(name).and_then(|fields| fields.get(&path));
             let mut all = self.fields.values().filter_map(|fields| fields.get(&path));
-            if kind == Kind::Value
-                && own.is_some_and(Field::may_be_constant)
-                && all.any(Field::is_constant)
-            {
+            if kind == Kind::Value && all.any(Field::is_constant) && self.is_of_process(&path) {
                 self.ignored.learn(name, path, kind, Scope::OneNode);
             }
         }
+    }
+
+    /// Whether each node has shown one value for all groups until it restarted. A time in whole
+    /// seconds may be constant on a fast reference instance, but is not in the run.
+    fn is_of_process(&self, path: &str) -> bool {
+        let mut firsts = BTreeMap::new();
+        let mut dumps = self.recorded.groups.values().flat_map(|group| &group.dumps);
+        dumps.all(|dump| {
+            let values = dump
+                .reads
+                .iter()
+                .flat_map(|(_, response)| values_at(response, path));
+            let mut scalars = values
+                .map(|(_, value)| value)
+                .filter(|value| text_of(value).is_some());
+            scalars
+                .all(|value| *firsts.entry((dump.restarts, &dump.node)).or_insert(value) == value)
+        })
     }
 
     fn fields(&mut self, name: &'a str) -> &Fields<'a> {

@@ -26,8 +26,6 @@ pub(super) struct Sample<'a> {
     pub expected: Option<&'a Json>,
     /// Whether a lifetime would have counted down since the group's last operation.
     pub is_old: bool,
-    /// See [`Dump::restarts`](super::recorded::Dump::restarts). It is 0 for an operation.
-    pub restarts: usize,
 }
 
 /// Why an order or a choice varies.
@@ -144,7 +142,6 @@ impl Recorded {
                     own,
                     expected: responses.and_then(|all| Some(&**all.get(at)?)),
                     is_old: false,
-                    restarts: 0,
                 }));
             }
         }
@@ -171,7 +168,6 @@ impl Recorded {
             own: response_to(&dump.reads, read)?,
             expected: expected.and_then(|reads| response_to(reads, read)),
             is_old: age_ns >= Some(OLD_NS_MIN) && !self.has_held_clocks(),
-            restarts: dump.restarts,
         })
     }
 }
