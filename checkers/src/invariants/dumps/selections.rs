@@ -152,9 +152,9 @@ pub(super) fn extract<'a>(
             .map(|mismatch| mismatch.signature().1),
     );
     let is_explained = |mismatch: &mut Mismatch<'a>| {
-        let (_, name, _, kind) = mismatch.signature();
+        let (_, name, ..) = mismatch.signature();
         // After an interrupted operation, the set itself has two possible states.
-        let is_open = mismatch.anomaly == PARTIAL && matches!(kind, Kind::Value | Kind::Names);
+        let is_open = mismatch.anomaly == PARTIAL;
         names.contains(name) && (is_open || Selection::of(mismatch, recorded).is_some())
     };
     found.extract_if(.., is_explained).collect()
