@@ -24,6 +24,7 @@ mod ids;
 mod ignored;
 mod instance;
 mod learned;
+mod lifetimes;
 mod mismatch;
 mod names;
 mod noise;
@@ -42,11 +43,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use crate::Op;
-use crate::check::budget::Budget;
+use crate::check::budget::{Budget, Exhausted};
 use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
-use comparison::Comparison;
+use comparison::{Compared, Comparison};
 pub use difference::nodes_agree;
 use doubts::Doubt;
 pub use ignored::{Ignore, Only};
@@ -95,13 +96,28 @@ fn is_certain(mismatch: &Mismatch<'_>) -> bool {
 }
 
 impl Dumps {
+    /// A field that shows nothing written may hide the next difference of its group.
+    fn mismatches<'a>(
+        &'a self,
+        noise: &mut Noise<'a>,
+        budget: &Budget,
+    ) -> Result<(Vec<Mismatch<'a>>, Compared), Exhausted> {
+        loop {
+            let mut comparison = Comparison::of(&self.0, &noise.ignored);
+            let (found, compared) = (comparison.mismatches(budget)?, comparison.compared);
+            if !noise.learn_unwritten(&found) {
+                return Ok((found, compared));
+            }
+        }
+    }
+
     pub fn suspects(&self) -> Vec<Suspect> {
-        let noise = Noise::of(&self.0);
+        let mut noise = Noise::of(&self.0);
         if doubts::why_incomparable(&self.0, &noise.ignored).is_some() {
             return Vec::new();
         }
-        let found = Comparison::of(&self.0, &noise.ignored)
-            .mismatches(&Budget::unlimited())
+        let (found, _) = self
+            .mismatches(&mut noise, &Budget::unlimited())
             .unwrap_or_default();
         let mut counts = BTreeMap::new();
         let first = found.iter().filter(|it| {
@@ -208,18 +224,23 @@ impl Checker for Dumps {
         let mut report = Report::new(NAME, "the same data and responses as without faults");
         let mut noise = Noise::of(&self.0);
         let doubtful = noise.doubtful();
-        let mut comparison = Comparison::of(&self.0, &noise.ignored);
-        match (
-            comparison.mismatches(budget),
-            doubts::why_incomparable(&self.0, &noise.ignored),
-        ) {
-            (Err(exhausted), _) => report.doubt(exhausted.to_string()),
-            (Ok(found), Some(why)) if !found.is_empty() => report.doubt(why),
-            (Ok(found), _) => self.add_findings(&mut report, found, &noise),
+        let (found, compared) = self
+            .mismatches(&mut noise, budget)
+            .unwrap_or_else(|exhausted| {
+                report.doubt(exhausted.to_string());
+                Default::default()
+            });
+        match doubts::why_incomparable(&self.0, &noise.ignored) {
+            Some(why) if !found.is_empty() => report.doubt(why),
+            _ => self.add_findings(&mut report, found, &noise),
         }
         let about_field = doubtful
             .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
-        if let Some(why) = doubts::about_refusals(&self.0).or(about_field) {
+        let about_unwritten = || doubts::about_unwritten(&noise.ignored, &self.0);
+        if let Some(why) = doubts::about_refusals(&self.0)
+            .or(about_field)
+            .or_else(about_unwritten)
+        {
             report.doubt(why);
         }
         report.figure(
@@ -228,9 +249,9 @@ impl Checker for Dumps {
         );
         report.figure("succeeded", self.0.requests(true));
         report.figure("groups", self.0.groups.len());
-        report.figure("compared_with_earlier", comparison.with_earlier);
-        report.figure("compared_between_nodes", comparison.between_nodes);
-        report.figure("compared_with_reference", comparison.with_reference);
+        report.figure("compared_with_earlier", compared.with_earlier);
+        report.figure("compared_between_nodes", compared.between_nodes);
+        report.figure("compared_with_reference", compared.with_reference);
         // The history of a failed crash state lacks the rest of its run.
         let is_cut_short = self.0.has_crash_states && report.validity == Validity::Invalid;
         let refused = if is_cut_short { Vec::new() } else { self.0.requests(false) };
@@ -256,7 +277,8 @@ impl Checker for Dumps {
         if let Some(problem) = &self.0.unreadable {
             report.withdraw(problem);
         } else if report.validity == Validity::Valid
-            && let Some(why) = comparison.why_nothing_was_shown()
+            && let Some(why) =
+                Comparison::of(&self.0, &noise.ignored).why_nothing_was_shown(compared)
         {
             report.doubt(why);
             report.shows_nothing = true;

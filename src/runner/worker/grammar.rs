@@ -41,7 +41,10 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
         GrammarCall::Op(it) if !it.needs_clock || groups.is_clock_held() => Some(it.name),
         _ => None,
     }));
-    let event = json!({ "ignore": groups.generator.grammar.ignore, "operations": names });
+    let mut event = json!({ "ignore": groups.generator.grammar.ignore, "operations": names });
+    if !context.plan.setting.references.is_empty() {
+        event[dumps::OTHER_BUILD] = true.into();
+    }
     context.recorder.events().write(dumps::GRAMMAR, &event);
     for node in context.topology.servers() {
         let (mut worker, probe) = (

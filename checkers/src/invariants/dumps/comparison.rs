@@ -14,23 +14,26 @@ use super::recorded::{Dump, Group, Recorded};
 use super::responses::Reads;
 use crate::check::budget::{Budget, Exhausted};
 
-pub(super) struct Comparison<'a> {
-    recorded: &'a Recorded,
-    ignored: &'a Ignored<'a>,
-    /// The numbers of dumps that were compared.
+/// The numbers of dumps that were compared.
+#[derive(Default, Clone, Copy)]
+pub(super) struct Compared {
     pub with_earlier: u64,
     pub between_nodes: u64,
     pub with_reference: u64,
 }
 
-impl<'a> Comparison<'a> {
-    pub fn of(recorded: &'a Recorded, ignored: &'a Ignored<'a>) -> Comparison<'a> {
+pub(super) struct Comparison<'a, 'i> {
+    recorded: &'a Recorded,
+    ignored: &'i Ignored<'a>,
+    pub compared: Compared,
+}
+
+impl<'a, 'i> Comparison<'a, 'i> {
+    pub fn of(recorded: &'a Recorded, ignored: &'i Ignored<'a>) -> Comparison<'a, 'i> {
         Comparison {
             recorded,
             ignored,
-            with_earlier: 0,
-            between_nodes: 0,
-            with_reference: 0,
+            compared: Compared::default(),
         }
     }
 
@@ -75,8 +78,8 @@ impl<'a> Comparison<'a> {
             for (at, dump) in dumps.iter().enumerate().skip(1) {
                 let (earlier, scope, count) =
                     match dumps[..at].iter().rfind(|it| it.node == dump.node) {
-                        Some(own) => (own, Scope::OneNode, &mut self.with_earlier),
-                        None => (&dumps[0], Scope::Nodes, &mut self.between_nodes),
+                        Some(own) => (own, Scope::OneNode, &mut self.compared.with_earlier),
+                        None => (&dumps[0], Scope::Nodes, &mut self.compared.between_nodes),
                     };
                 *count += 1;
                 let Some(found) = self.first_in_dumps(group, [&earlier.reads, &dump.reads], scope)
@@ -117,7 +120,7 @@ impl<'a> Comparison<'a> {
             .windows(2)
             .filter(|pair| pair[0].round == pair[1].round)
         {
-            self.between_nodes += 1;
+            self.compared.between_nodes += 1;
             let dumps = [&pair[0].reads, &pair[1].reads];
             if let Some(found) = self.first_in_dumps(group, dumps, Scope::Nodes) {
                 return Some(Mismatch {
@@ -170,7 +173,7 @@ impl<'a> Comparison<'a> {
                 .filter(|it| it.position.operations == at + 1)
             {
                 let expected = instance.dump_at(dump.position)?;
-                self.with_reference += 1;
+                self.compared.with_reference += 1;
                 if let Some(found) =
                     self.first_in_dumps(group, [expected, &dump.reads], Scope::Instances)
                 {
@@ -205,7 +208,7 @@ impl<'a> Comparison<'a> {
             .iter()
             .filter(|it| it.position == position(at + 1))
         {
-            self.with_reference += 1;
+            self.compared.with_reference += 1;
             let [from_before, from_after] = [before, after].map(|it| {
                 self.ignored
                     .in_dumps(group, [it, &dump.reads], Scope::Instances)
@@ -246,8 +249,7 @@ impl<'a> Comparison<'a> {
         })
     }
 
-    /// Call this after [`Self::mismatches`].
-    pub fn why_nothing_was_shown(&self) -> Option<&'static str> {
+    pub fn why_nothing_was_shown(&self, compared: Compared) -> Option<&'static str> {
         let end = self.recorded.last_fault_end.unwrap_or(u64::MAX);
         let is_early = |group: &Group| {
             group
@@ -267,7 +269,7 @@ impl<'a> Comparison<'a> {
             )
         } else if !changed.any(is_early) {
             Some("no dump had changed before the last fault ended; schedule the faults later")
-        } else if self.with_reference == 0 {
+        } else if compared.with_reference == 0 {
             Some("no dump was compared with a reference instance")
         } else if !self
             .recorded

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::{Map, Value as Json};
 
-use super::ignored::{Ignore, Kind, Only, Scope, with_ancestors};
+use super::ignored::{Ignore, Kind, Only, Scope, matches, with_ancestors};
 use super::learned::Ignored;
 use super::names::{ERROR, GROUP};
 use super::recorded::{Group, Operation};
@@ -205,9 +205,20 @@ impl<'a> Differ<'a> {
             found = self.at("", one, other);
         }
         if found.is_empty() && one != other {
-            found.extend(self.in_parts([one, other]));
+            let both = [one, other];
+            found.extend(self.in_parts(both).or_else(|| self.in_lifetimes(both)));
         }
         found
+    }
+
+    fn in_lifetimes<'v>(&self, responses: [&'v Json; 2]) -> Option<Difference<'v>> {
+        let all = self.ignored.lifetimes.get(self.name).into_iter().flatten();
+        let mut compared =
+            all.filter(|own| !with_ancestors(&own.path).any(|path| self.is_skipped(path)));
+        compared.find_map(|own| {
+            let sides = own.difference(self.group, responses, self.scope == Scope::OneNode)?;
+            Some(Difference::of(&own.path, Kind::Value, sides))
+        })
     }
 
     /// A difference in the written data within the texts and rows that vary.
@@ -260,9 +271,11 @@ impl<'a> Differ<'a> {
     }
 
     fn is_skipped(&self, path: &str) -> bool {
+        let mut unwritten = self.ignored.unwritten.iter();
         self.declared
             .iter()
             .any(|it| it.only != Some(Only::Order) && it.is_at(path))
+            || unwritten.any(|(name, pattern)| *name == self.name && matches(pattern, path))
     }
 
     fn varies(&self, path: &str, kind: Kind) -> bool {

@@ -1,6 +1,6 @@
 //! What can keep the comparisons from giving a verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::findings::excerpt;
 use super::ids;
@@ -90,15 +90,44 @@ pub(super) enum Doubt {
     OrderFollowsOperations,
     IsEncoded,
     IsSelection,
+    IsRenewed,
+}
+
+/// The entry for a field in the responses to a read, or to the operations of a name.
+fn entry(request: &str, path: &str, recorded: &Recorded) -> Ignore {
+    let is_read = recorded.is_read(request);
+    Ignore {
+        request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
+        field: path.strip_prefix('/').map(str::to_owned),
+        only: None,
+    }
+}
+
+/// Names all such fields at once, each with one entry.
+pub(super) fn about_unwritten(ignored: &Ignored<'_>, recorded: &Recorded) -> Option<String> {
+    let mut entries = BTreeMap::<&str, Ignore>::new();
+    for (request, path) in &ignored.unwritten {
+        let own = entries.entry(path.trim_start_matches('/'));
+        own.and_modify(|shared| shared.request = "*".to_owned())
+            .or_insert_with(|| entry(request, path, recorded));
+    }
+    let fields = Vec::from_iter(entries.keys().map(|field| format!("`{field}`")));
+    let entries = Vec::from_iter(entries.values().map(Ignore::to_string));
+    (!entries.is_empty()).then(|| {
+        format!(
+            "the store has changed {}, which no client has written and no operation decides. If \
+             it must keep that, look for a bug there; otherwise add {} to `ignore`",
+            fields.join(" and "),
+            entries.join(" and ")
+        )
+    })
 }
 
 pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Recorded) -> String {
-    let is_read = recorded.is_read(request);
     let is_order = doubt == Doubt::OrderFollowsOperations;
     let ignore = Ignore {
-        request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
-        field: path.strip_prefix('/').map(str::to_owned),
         only: is_order.then_some(Only::Order),
+        ..entry(request, path, recorded)
     };
     let field = ignore.field.as_ref().map(|field| format!("`{field}` in "));
     let order = if is_order { "the order of " } else { "" };
@@ -110,6 +139,10 @@ pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Re
         Doubt::IsEncoded => (
             "varies by itself, but seems to hold encoded data, which then cannot be compared",
             "Return that data in a field of its own; if another field has it too",
+        ),
+        Doubt::IsRenewed => (
+            "is a lifetime that a fault has made longer",
+            "Look for a bug there; if the store does that on purpose",
         ),
         Doubt::IsSelection => (
             "has shown different written values on reference instances without faults",

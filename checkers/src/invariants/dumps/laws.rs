@@ -12,7 +12,9 @@ use crate::{OpType, Process, Value};
 const READ: &str = "GET {group}";
 const GROUPS: usize = 40;
 const INSTANCES: usize = 12;
-const EVENT_NS: i64 = 1_000_000_000;
+/// The later dumps come so long after the first ones.
+const LATER_SECONDS: usize = 5;
+const EVENT_NS: i64 = 1_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Trait {
@@ -41,6 +43,10 @@ enum Trait {
     Encoded,
     /// Only the first two rows are shown.
     FirstTwo,
+    /// A flag that is true until the process restarts.
+    Cached,
+    /// A small number that each process draws for each group.
+    Shard,
 }
 
 /// In the order in which they are applied.
@@ -74,6 +80,9 @@ enum Bug {
     Shortens,
     /// The last row comes first, which is a bug unless the rows are a set.
     Misorders,
+    CutsLifetime,
+    LosesLifetime,
+    RenewsLifetime,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -138,7 +147,7 @@ impl Model {
                 rows[2] = less.unwrap_or_else(|| json!(rows[2].as_str().unwrap()[..5]));
             }
             Some(Bug::Misorders) => rows.rotate_right(1),
-            None => {}
+            Some(Bug::CutsLifetime | Bug::LosesLifetime | Bug::RenewsLifetime) | None => {}
         }
         let document = match self.data {
             Data::Sums => json!({ "sum": 100 + rows.iter().filter_map(Json::as_u64).sum::<u64>() }),
@@ -146,6 +155,17 @@ impl Model {
         };
         let document = self.with_traits(document, place);
         self.as_text(document, place)
+    }
+
+    /// Only the run has a restart.
+    fn lifetime(&self, place: Place) -> i64 {
+        let left = 3600 - (LATER_SECONDS * place.time) as i64;
+        match self.bug.filter(|_| (place.process, place.time) == (0, 1)) {
+            Some(Bug::CutsLifetime) => left / 10,
+            Some(Bug::LosesLifetime) => -1,
+            Some(Bug::RenewsLifetime) => 3600,
+            _ => left,
+        }
     }
 
     fn as_text(&self, mut document: Json, place: Place) -> Json {
@@ -169,20 +189,22 @@ impl Model {
             group,
             time,
         } = place;
+        let start = time * usize::from(process == 0);
         for own in &self.traits {
             let id = |at: usize| format!("{:x}", self.draw((process, group, at), u64::MAX));
             match (own, document.get_mut("rows")) {
                 (Trait::Ids, _) => document["id"] = id(9).into(),
                 (Trait::Revisions, _) => document["revision"] = (7 * process + group).into(),
                 (Trait::Times, _) => document["now"] = (1000 * process + time).into(),
-                (Trait::Lifetimes, _) => document["ttl"] = (3600 - time).into(),
+                (Trait::Lifetimes, _) => document["ttl"] = self.lifetime(place).into(),
+                (Trait::Cached, _) => document["cached"] = (start == 0).into(),
+                (Trait::Shard, _) => {
+                    document["shard"] = self.draw((process, start, group), 8).into()
+                }
                 (Trait::Load, _) => {
                     document["load"] = (1 + self.draw((process, group, node, time), 3)).into()
                 }
-                (Trait::BootId, _) => {
-                    document["boot"] =
-                        format!("b{process}-{}", time * usize::from(process == 0)).into()
-                }
+                (Trait::BootId, _) => document["boot"] = format!("b{process}-{start}").into(),
                 (Trait::ServingNode, _) => document["node"] = format!("10.0.0.{node}").into(),
                 (Trait::Columns, Some(Json::Array(rows))) => {
                     *rows = Vec::from_iter(
@@ -243,7 +265,9 @@ impl Model {
                 );
                 let op = Op {
                     index,
-                    time: Some(index as i64 * EVENT_NS),
+                    time: Some(
+                        (LATER_SECONDS * time) as i64 * 1_000_000_000 + index as i64 * EVENT_NS,
+                    ),
                     kind,
                     key,
                     node,
@@ -346,6 +370,12 @@ const BUGS: &[Option<Bug>] = &[
     Some(Bug::Shortens),
 ];
 
+const LIFETIME_BUGS: &[Option<Bug>] = &[
+    Some(Bug::CutsLifetime),
+    Some(Bug::LosesLifetime),
+    Some(Bug::RenewsLifetime),
+];
+
 fn config() -> ProptestConfig {
     ProptestConfig {
         cases: 48,
@@ -388,6 +418,25 @@ proptest! {
         model.traits.retain(|own| !matches!(own, Trait::Orders | Trait::ById));
         model.data = if model.seed % 2 == 0 { Data::Words } else { Data::Numbers };
         prop_assert_ne!(model.report().validity, Validity::Valid);
+    }
+
+    #[test]
+    fn a_lifetime_must_count_down_across_a_restart(mut model in model(LIFETIME_BUGS)) {
+        model.traits.push(Trait::Lifetimes);
+        let is_renewed = matches!(model.bug, Some(Bug::RenewsLifetime));
+        let expected = if is_renewed { Validity::Unknown } else { Validity::Invalid };
+        prop_assert_eq!(model.report().validity, expected);
+    }
+
+    #[test]
+    fn a_change_to_an_unwritten_field_gives_no_verdict_and_hides_none(
+        mut model in model(&[None, Some(Bug::Garbles)]),
+        own in select(&[Trait::Cached, Trait::Shard][..]),
+    ) {
+        model.traits.push(own);
+        model.data = Data::Words;
+        let expected = if model.bug.is_some() { Validity::Invalid } else { Validity::Unknown };
+        prop_assert_eq!(model.report().validity, expected);
     }
 
     #[test]

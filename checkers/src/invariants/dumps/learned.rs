@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ignored::{Ignore, Kind, Scope};
+use super::lifetimes::Lifetime;
 use super::parts::Parts;
 
 #[derive(Default)]
@@ -14,6 +15,11 @@ pub(super) struct Ignored<'a> {
     choices: BTreeSet<&'a str>,
     /// By name and path, the parts of the texts and rows that vary.
     parts: BTreeMap<&'a str, BTreeMap<String, Parts>>,
+    /// By the read.
+    pub lifetimes: BTreeMap<&'a str, Vec<Lifetime>>,
+    /// The fields that have changed but show nothing written, each with its request. In their
+    /// paths, `*` is any name.
+    pub unwritten: BTreeSet<(&'a str, String)>,
 }
 
 impl<'a> Ignored<'a> {
@@ -47,6 +53,12 @@ impl<'a> Ignored<'a> {
     pub fn parts(&self, name: &str) -> impl Iterator<Item = (&String, &Parts)> {
         let paths = self.parts.get(name).filter(|_| !self.is_choice(name));
         paths.into_iter().flatten()
+    }
+
+    /// Whether a read has shown a lifetime at this path.
+    pub fn has_lifetime(&self, path: &str) -> bool {
+        let mut all = self.lifetimes.values().flatten();
+        all.any(|lifetime| lifetime.path == path)
     }
 
     pub fn is_choice(&self, name: &str) -> bool {

@@ -10,6 +10,8 @@ pub const COPY: &str = "copy";
 pub const SENT: &str = "sent";
 pub const ADMIN: &str = "admin";
 pub const GRAMMAR: &str = "grammar";
+/// The field of that event which is true if the reference instances are of another build.
+pub const OTHER_BUILD: &str = "other-build";
 pub const CLOCK_STEP: &str = "clock-step";
 pub const REFERENCE: &str = "reference";
 /// The only field of the response to a refused request.

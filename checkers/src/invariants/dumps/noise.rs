@@ -1,6 +1,7 @@
 //! Learns what varies by itself. Data that clients have written is never among it.
 
 mod doubtful;
+mod unwritten;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use super::fields::{Field, Fields};
 use super::ignored::{Kind, Scope};
 use super::instance::Instance;
 use super::learned::Ignored;
+use super::lifetimes::{Lifetime, names_lifetime};
 use super::names::GROUP;
 use super::parts::Parts;
 use super::recorded::{Group, Recorded};
@@ -78,7 +80,21 @@ impl<'a> Noise<'a> {
             }
         }
         noise.learn_constants();
+        if recorded.has_real_time() {
+            noise.learn_lifetimes();
+        }
         noise
+    }
+
+    fn learn_lifetimes(&mut self) {
+        for (read, path) in self.grows.keys() {
+            if self.ignored.varies(read, path, Kind::Value, Scope::OneNode)
+                && let Some(lifetime) = Lifetime::of(self.recorded, read, path.clone())
+            {
+                let all = self.ignored.lifetimes.entry(read).or_default();
+                all.push(lifetime);
+            }
+        }
     }
 
     /// A value such as a boot id differs between instances, and so changes with each restart. A
@@ -138,9 +154,7 @@ impl<'a> Noise<'a> {
             .all(|side| !side.is_f64());
         let may_be_time = is_whole && !self.recorded.is_read(name)
             || scope == Scope::OneNode
-            || ["ttl", "expir"]
-                .iter()
-                .any(|word| difference.path.contains(word));
+            || names_lifetime(&difference.path);
         let path = match (difference.missing, difference.sides) {
             // In another group, the same id may well name written data.
             (Some(id), _)

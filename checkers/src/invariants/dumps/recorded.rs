@@ -9,7 +9,9 @@ use serde_json::Value as Json;
 
 use super::ignored::Ignore;
 use super::instance::{Instance, Position};
-use super::names::{ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, REFERENCE, RETRY, SENT, first_words};
+use super::names::{
+    ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, OTHER_BUILD, REFERENCE, RETRY, SENT, first_words,
+};
 use super::responses::{Reads, Responses, has_refusal, is_refusal};
 use super::start::Starts;
 use crate::check::OpError;
@@ -40,6 +42,7 @@ pub(super) struct Dump {
     pub restarts: usize,
     /// Each read with a remembered value, and how it was sent.
     pub sent: Vec<(String, String)>,
+    pub begin_ns: Option<i64>,
     pub end: Moment,
 }
 
@@ -57,6 +60,8 @@ pub(super) struct Group {
     pub dumps: Vec<Dump>,
     pub instances: Vec<Instance>,
     pub index: OnceLock<Index>,
+    /// The time of its first invocation.
+    pub begin_ns: Option<i64>,
     rounds: usize,
     is_busy: bool,
     /// An operation has followed one of unknown outcome, so nothing later can be judged.
@@ -76,6 +81,7 @@ pub struct Refusal {
 #[derive(Default)]
 struct Invocation {
     index: u64,
+    time: Option<i64>,
     text: String,
     sent: Vec<(String, String)>,
 }
@@ -100,6 +106,9 @@ pub(super) struct Recorded {
     pub events: Vec<(u64, String)>,
     pub last_fault_end: Option<u64>,
     pub has_crash_states: bool,
+    has_clock_faults: bool,
+    /// The reference instances are of another build than the store.
+    pub has_other_build: bool,
     pub unreadable: Option<String>,
     /// For each node that was asked for its own copy, whether it has ever shown one.
     pub copies: BTreeMap<String, bool>,
@@ -218,6 +227,7 @@ impl Recorded {
         if op.f != DUMP && op.f != ADMIN {
             let new = || Group {
                 name: name.to_owned(),
+                begin_ns: op.time,
                 ..Group::default()
             };
             self.groups
@@ -236,6 +246,7 @@ impl Recorded {
         let sent = sent.and_then(|sent| BTreeMap::deserialize(sent).ok());
         let invocation = Invocation {
             index: op.index,
+            time: op.time,
             text: text.to_owned(),
             sent: sent.into_iter().flatten().collect(),
         };
@@ -258,6 +269,7 @@ impl Recorded {
             round: 0,
             restarts: self.restarts,
             sent: invocation.sent,
+            begin_ns: invocation.time,
             end: Moment::of(op),
         };
         if let Some((_, first)) = dump.reads.first() {
@@ -296,6 +308,7 @@ impl Recorded {
                 self.serving.clear();
                 self.starts.note_fault();
                 self.restarts += 1;
+                self.has_clock_faults |= op.f == "clock";
                 match field("event").zip(field("what")) {
                     Some(("begin", what)) => {
                         self.events.push((op.index, what.to_owned()));
@@ -315,6 +328,7 @@ impl Recorded {
                 true
             }
             GRAMMAR => {
+                self.has_other_build = op.value.get(OTHER_BUILD) == Some(&Value::Bool(true));
                 let planned = op
                     .value
                     .get("operations")
@@ -380,6 +394,11 @@ impl Recorded {
 
     pub fn has_held_clocks(&self) -> bool {
         self.clock_steps > 0
+    }
+
+    /// Whether the store's clocks have run as those of the history have.
+    pub fn has_real_time(&self) -> bool {
+        !self.has_held_clocks() && !self.has_clock_faults && !self.has_crash_states
     }
 
     /// Whether a dump has this read.

@@ -59,7 +59,7 @@ pub(super) fn is_beyond_chance(count: usize, by_chance: f64, variance: f64) -> b
     count as f64 - by_chance >= BEYOND_CHANCE_MIN.max(DEVIATIONS_MIN * variance.sqrt())
 }
 
-fn is_usual(count: usize, total: usize) -> bool {
+pub(super) fn is_usual(count: usize, total: usize) -> bool {
     100 * count >= USUAL_PERCENT_MIN * total
 }
 

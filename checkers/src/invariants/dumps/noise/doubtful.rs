@@ -95,7 +95,16 @@ impl<'a> Noise<'a> {
                 .find(|(_, choices)| choices.variation() == Variation::Rare)?;
             Some((name, String::new(), Doubt::FollowsOperations))
         };
-        of_value.or_else(of_order).or_else(of_choice)
+        let of_lifetime = || {
+            self.ignored.lifetimes.iter().find_map(|(read, all)| {
+                let renewed = all.iter().find(|own| own.is_renewed(self.recorded, read))?;
+                Some((*read, renewed.path.clone(), Doubt::IsRenewed))
+            })
+        };
+        of_value
+            .or_else(of_order)
+            .or_else(of_choice)
+            .or_else(of_lifetime)
     }
 
     fn about_value(&mut self, name: &'a str, path: &str) -> Option<Doubt> {
@@ -103,7 +112,8 @@ impl<'a> Noise<'a> {
         let follows = self
             .fields(name)
             .get(path)
-            .is_some_and(Field::follows_operations);
+            .is_some_and(Field::follows_operations)
+            && !(path.contains('/') && self.ignored.has_lifetime(path));
         let (_, parts) = self.ignored.parts(name).find(|(own, _)| *own == path)?;
         if !only_grows && (follows || parts.has_unsteady_place()) {
             return Some(Doubt::FollowsOperations);

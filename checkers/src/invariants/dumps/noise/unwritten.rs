@@ -1,0 +1,144 @@
+//! Finds the fields that have changed in the run, but show nothing that clients have done.
+//!
+//! A fault may well change a flag such as `cached`, the term of an election, or a shard that each
+//! process draws anew. A store that loses its own records looks the same, so neither verdict is
+//! safe.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+use super::Noise;
+use crate::dumps::fields::CONSTANT_SAMPLES_MIN;
+use crate::dumps::ignored::{Kind, Scope};
+use crate::dumps::is_certain;
+use crate::dumps::mismatch::Mismatch;
+use crate::dumps::recorded::Group;
+use crate::dumps::responses::{is_refusal, response_to};
+use crate::dumps::samples::values_at;
+use crate::dumps::written::{number, text_of};
+
+/// A field is no id if this many groups have the value of another.
+const REPEATS_MIN: usize = 3;
+
+/// A field in the responses to the requests of one name.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Place<'a> {
+    request: &'a str,
+    /// The path of its maps, with `*` for each key or id.
+    above: String,
+    name: String,
+}
+
+impl<'a> Place<'a> {
+    /// `None` unless two scalars differ in a field that no request of the group has named.
+    fn of(mismatch: &Mismatch<'a>) -> Option<Place<'a>> {
+        let (group, difference) = (mismatch.group, &mismatch.difference);
+        let (above, name) = match difference.missing {
+            Some(name) => (&*difference.path, name),
+            None => difference.path.rsplit_once('/')?,
+        };
+        let is_of_store = |name: &str| !name.contains(char::is_numeric) && !group.has_sent(name);
+        let mut sides = difference.sides.into_iter().flatten();
+        let is_plain = sides.all(|side| !side.is_array() && !side.is_object())
+            && matches!(difference.kind, Kind::Value | Kind::Structure);
+        let names = above.split('/').skip(1);
+        let names = names.flat_map(|own| ["/", if is_of_store(own) { own } else { "*" }]);
+        (is_plain && is_of_store(name) && !difference.has_word_of(group)).then(|| Place {
+            request: mismatch.signature().1,
+            above: names.collect(),
+            name: name.to_owned(),
+        })
+    }
+
+    /// `None` stands for a map that lacks the field.
+    fn values<'v>(&self, responses: impl Iterator<Item = &'v Json>) -> Vec<Option<&'v Json>> {
+        let maps = responses.flat_map(|response| values_at(response, &self.above));
+        let maps = maps.filter(|(_, map)| map.is_object() && !is_refusal(map));
+        maps.map(|(_, map)| map.get(&self.name)).collect()
+    }
+
+    fn on_first_instance<'v>(&self, group: &'v Group) -> Vec<Option<&'v Json>> {
+        let Some(instance) = group.instances.first() else {
+            return Vec::new();
+        };
+        let answered = group.operations.iter().zip(&instance.responses);
+        let named = answered.filter(|(operation, _)| operation.name == self.request);
+        let dumps = instance.dumps.iter();
+        let read = dumps.filter_map(|(_, reads)| response_to(reads, self.request));
+        self.values(named.map(|(_, response)| &**response).chain(read))
+    }
+
+    fn in_store<'v>(&self, group: &'v Group) -> Vec<Option<&'v Json>> {
+        let operations = group.operations.iter();
+        let named = operations.filter(|operation| operation.name == self.request);
+        let dumps = group.dumps.iter();
+        let read = dumps.filter_map(|dump| response_to(&dump.reads, self.request));
+        self.values(named.filter_map(|own| own.responses.as_deref()).chain(read))
+    }
+}
+
+/// Whether both sides are like the values that the groups share on a reference instance. An id is
+/// never shared, and a time of the run lies before those.
+fn is_drawn(sides: [Option<&Json>; 2], of_groups: &[Vec<Option<&Json>>]) -> bool {
+    let last = of_groups.iter().filter_map(|values| *values.last()?);
+    let last = Vec::from_iter(last);
+    let filled = last.iter().filter(|value| number(value) != Some(0.0));
+    let texts = Vec::from_iter(filled.filter_map(|value| text_of(value)));
+    let rank = |value: &Json| (number(value), text_of(value));
+    let is_among_them = |side: Option<&Json>| {
+        side.is_some_and(|side| {
+            last.iter().any(|value| rank(value) <= rank(side))
+                && last.iter().any(|value| rank(value) >= rank(side))
+        })
+    };
+    sides.iter().all(|side| side.is_some_and(Json::is_boolean))
+        || BTreeSet::from_iter(&texts).len() + REPEATS_MIN <= texts.len()
+            && sides.into_iter().all(is_among_them)
+}
+
+impl<'a> Noise<'a> {
+    /// Leaves such fields out of the comparisons. Returns whether the mismatches had one.
+    pub fn learn_unwritten(&mut self, found: &[Mismatch<'a>]) -> bool {
+        let mut placed =
+            Vec::from_iter(found.iter().filter_map(|own| Some((Place::of(own)?, own))));
+        placed.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let mut has_learned = false;
+        for same in placed.chunk_by(|(one, _), (other, _)| one == other) {
+            let (place, mismatches) = (&same[0].0, Vec::from_iter(same.iter().map(|own| own.1)));
+            // Further instances may still show that it varies by itself.
+            if mismatches.iter().any(|own| is_certain(own)) && self.is_unwritten(place, &mismatches)
+            {
+                let path = format!("{}/{}", place.above, place.name);
+                has_learned |= self.ignored.unwritten.insert((place.request, path));
+            }
+        }
+        has_learned
+    }
+
+    fn is_unwritten(&self, place: &Place<'a>, mismatches: &[&Mismatch<'a>]) -> bool {
+        let groups = self.recorded.groups.values();
+        let mut of_groups = Vec::from_iter(groups.map(|group| place.on_first_instance(group)));
+        of_groups.retain(|values| !values.is_empty());
+        if of_groups.len() < CONSTANT_SAMPLES_MIN {
+            return false;
+        }
+        let usual = of_groups[0][0];
+        if of_groups.iter().flatten().any(|value| *value != usual) {
+            let path = &mismatches[0].difference.path;
+            let ignored = &self.ignored;
+            return ignored.varies(place.request, path, Kind::Value, Scope::Instances)
+                && !ignored.has_lifetime(path)
+                && (mismatches.iter()).any(|own| is_drawn(own.difference.sides, &of_groups));
+        }
+        let mut groups = self.recorded.groups.values();
+        let is_always_sent = usual.is_some_and(|value| {
+            let mut having = groups.clone();
+            having.all(|own| own.has_written(value) || place.on_first_instance(own).is_empty())
+        });
+        // Another build may show a bug that the store has in every response.
+        !is_always_sent
+            && (!self.recorded.has_other_build
+                || groups.any(|group| place.in_store(group).contains(&usual)))
+    }
+}
