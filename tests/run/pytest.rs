@@ -34,6 +34,10 @@ fn the_binary_writes_the_pytest_fixture() -> Outcome {
 
 fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
     const NO_PROGRAM: &str = "import subprocess\ndef test_a(): subprocess.run(['./no-such'])";
+    const REFUSED: &str = "import subprocess
+def test_a(): subprocess.run(['faultbench', 'fault', 'start', 'typo'], check=True)
+";
+    let beside_refusal = format!("{REFUSED}def test_b(): assert 0");
     let lab = real::lab(&["pytest"])?;
     for (test, options, exit, said) in [
         ("def test_a(): pass", "--no-such-flag", 4, "called wrongly"),
@@ -41,6 +45,8 @@ fn only_a_failed_test_of_pytest_is_a_violation() -> Outcome {
         ("import no_such_module", "", 4, "could not load"),
         ("def test_a(typo): pass", "", 4, "in its own code"),
         (NO_PROGRAM, "", 4, "in its own code"),
+        (REFUSED, "", 4, "typo"),
+        (&beside_refusal, "", 1, "by itself"),
         ("def test_a(): assert 0", "", 1, "failed a test command"),
     ] {
         fs::write(lab.path("test_a.py"), test).unwrap();

@@ -134,6 +134,22 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
     }
 }
 
+/// Whether pytest, without faultbench's plugin, shows one test that has failed on a refused fault,
+/// and another that has failed an assertion.
+pub(super) fn has_assertion_beside_fault(output: &str) -> bool {
+    let listed = output.lines().filter(|line| reports_failed_test(line));
+    let reasons = Vec::from_iter(listed.filter_map(|line| Some(line.split_once(" - ")?.1)));
+    let has_reason = |starts: [&str; 2]| {
+        let mut all = reasons.iter();
+        all.any(|reason| starts.iter().any(|start| reason.starts_with(start)))
+    };
+    // An assertion may be about the exit code of `faultbench fault`.
+    has_reason(["faultbench.Fault", "subprocess.Called"])
+        && has_reason(["assert", "Assert"])
+        && !output.contains("CompletedProcess(")
+        && !output.contains(FAILED_BY_ITSELF)
+}
+
 fn meaning(table: &[(&str, &'static str)], text: &str) -> Option<&'static str> {
     let found = table.iter().find(|(words, _)| text.contains(words));
     found.map(|(_, meaning)| *meaning)

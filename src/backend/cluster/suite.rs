@@ -5,6 +5,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anstream::adapter::strip_str;
+use faultbench_checkers::check::suite::FAILED_BY_ITSELF;
 use faultbench_workloads::suite::Suite;
 use faultbench_workloads::{Failure, Outcome};
 use futures_util::future::BoxFuture;
@@ -105,6 +106,8 @@ impl Cluster {
                 {
                     return Err(Mistake(format!("{mistake}: it {how}")));
                 }
+                let is_own = mistakes::has_assertion_beside_fault(&output);
+                let how = if is_own { format!("{how}; {FAILED_BY_ITSELF}") } else { how };
                 Outcome::Fail(Failure::Declined(how))
             }
             Ok(_) => Outcome::Info("it was killed".to_owned()),

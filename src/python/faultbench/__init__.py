@@ -25,7 +25,7 @@ class Node:
     port: int | None
 
 
-class _Nodes(dict[str, Node]):
+class _Nodes(dict):  # type: ignore[type-arg]
     def __missing__(self, name: str) -> Node:
         raise KeyError(f"there is no node {name}; the cluster has {', '.join(self)}")
 
