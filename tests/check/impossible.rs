@@ -127,7 +127,7 @@ fn a_response_for_another_key_is_a_violation() {
 }
 
 /// The calls follow one another.
-fn in_turn(calls: &[serde_json::Value]) -> String {
+pub fn in_turn(calls: &[serde_json::Value]) -> String {
     let line = |(number, call): (usize, &serde_json::Value)| {
         let mut call = call.clone();
         call["client"] = json!(number % 2);

@@ -6,6 +6,7 @@ mod forms;
 mod guesses;
 mod impossible;
 mod joins;
+mod labels;
 mod layouts;
 mod outcomes;
 mod own_runs;

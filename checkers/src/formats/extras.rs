@@ -165,6 +165,7 @@ fn event(op: &Op) -> Option<Event<'_>> {
         end,
         time: op.time.map(i128::from),
         holds_keys: begins && unused::holds_keys(&op.f, &op.value),
+        steps: (op.kind == OpType::Ok && op.f == "txn").then_some(&op.value),
     })
 }
 

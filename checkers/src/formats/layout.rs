@@ -173,10 +173,11 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
-        keys::find_repeated((&table, &mut roles), &calls)?;
+        keys::find_repeated((&table, &mut roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
+        keys::require((&table, &roles), &calls)?;
         guesses
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));

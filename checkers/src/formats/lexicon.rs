@@ -217,7 +217,7 @@ pub(super) fn is_incidental(name: &str) -> bool {
                         host hostname node server replica endpoint addr address ip port peer \
                         leader term region zone trace stacktrace stack backtrace level logger \
                         seq seqno sequence index idx i line attempt attempts retries retry \
-                        comment note notes description debug meta uuid";
+                        comment note notes description debug meta uuid consistency isolation";
     const IDS: &str = "op operation call request req trace span run test event msg message \
                        node server replica leader correlation seq sequence";
     let mut words = words(name);

@@ -8,6 +8,7 @@
 
 mod answer;
 mod clock;
+mod effects;
 mod key;
 
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +20,7 @@ use crate::history::Value;
 use answer::{Answers, Called, Functions};
 pub(super) use answer::{is_sentence, is_words};
 use clock::Clock;
+use effects::Effects;
 use key::Requests;
 pub(crate) use key::names_key;
 
@@ -50,6 +52,8 @@ pub(super) struct Event<'a> {
     pub time: Option<i128>,
     /// Whether its value holds keys, as a transaction or a `[key value]` pair does.
     pub holds_keys: bool,
+    /// Those of a transaction that has succeeded.
+    pub steps: Option<&'a Value>,
 }
 
 #[derive(Debug)]
@@ -67,6 +71,7 @@ struct Field {
 pub(super) struct Unused {
     fields: Vec<Field>,
     functions: Functions,
+    effects: Effects,
     calls: usize,
     reads_with_data: usize,
     first_time: Option<i128>,
@@ -146,6 +151,9 @@ impl Unused {
             }
         );
         self.reads_with_data += usize::from(has_result && function.reads);
+        if let Some(steps) = event.steps {
+            self.effects.see(steps, values);
+        }
         for (number, value) in values.iter().copied() {
             // It only repeats the function.
             if value
@@ -188,11 +196,8 @@ impl Unused {
         if !field.is_incidental {
             readings.extend(field.answers.as_result(path, &self.functions));
         }
-        readings.extend(
-            field
-                .answers
-                .as_outcome(path, &self.functions, field.is_incidental),
-        );
+        let answers = (field.answers).with_successes(&self.effects.of_successes(number));
+        readings.extend(answers.as_outcome(path, &self.functions, field.is_incidental));
         if !self.has_times && !self.has_whole_calls {
             readings.extend(self.as_time(number));
         }

@@ -111,6 +111,11 @@ fn no_model_error(seen: &Sample<'_>) -> String {
             unknown.join(", "),
             unknown[0]
         ),
+        _ if seen.functions == ["txn"] => String::from(
+            "no model supports these transactions. Each step must be a list [f, key, value], or \
+             an object with these three, and a read must hold its result. To use your own model, \
+             pass its path to --model",
+        ),
         _ => format!(
             "no single model supports all of the functions {}: choose a model with --model (see \
              `faultbench list`), and pass --skip-bad-lines to skip operations it does not support. \

@@ -436,8 +436,13 @@ impl Data<'_> {
             .iter()
             .filter(|part| lexicon::truth(&part.value).is_some());
         let flags = flags.map(|part| parts::unwrapping(Role::Applied, part, &parts));
-        let choices = status
-            .into_iter()
+        let echoed = self.roles.left(self.table).into_iter();
+        let echoed = echoed.filter(|(at, _)| {
+            !self.roles.has(Role::Value) && self.table.cell(row, *at) == Some(result)
+        });
+        let choices = echoed
+            .map(|(_, field)| Map::of_field(Role::Value, &field.path))
+            .chain(status)
             .chain(flags)
             .chain(words)
             .chain([void])

@@ -7,7 +7,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{Role, is_zero};
+use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, word_of};
 use crate::history::Value;
 
@@ -42,29 +42,40 @@ fn is_path_of_key(table: &Table, calls: &Calls, at: Col, answered: Col) -> bool 
     balance > 0
 }
 
-/// A response without data, such as a 404, need not repeat the key. If only responses have a key,
-/// another field must then hold it.
-fn find_asked((table, roles): (&Table, &mut Roles), calls: &Calls, answered: Col) -> Settled<()> {
-    let left = Vec::from_iter(roles.left(table).into_iter().map(|(at, _)| at));
-    if let Some(at) = left
+fn is_in_answer(table: &Table, at: Col) -> bool {
+    let mut names = table.lineage(at).map(|at| &table.columns[at].name);
+    names.any(|name| Role::Result.fits(name) || is_key_of_answer(name))
+}
+
+/// The field of the key, if only responses have one.
+fn only_answered(table: &Table, roles: &Roles) -> Option<Col> {
+    let are_answered = roles
+        .all(Role::Key)
         .iter()
-        .find(|at| is_path_of_key(table, calls, **at, answered))
-    {
-        roles.give(*at, Role::Key);
+        .all(|at| is_in_answer(table, *at));
+    (roles.one(Role::Key)).filter(|_| are_answered && !table.map.names(Role::Key))
+}
+
+/// A response without data, such as a 404, need not repeat the key. Refuses a call that then has
+/// none, unless it has neither changed nor shown anything.
+pub(super) fn require((table, roles): (&Table, &Roles), calls: &Calls) -> Settled<()> {
+    let Some(answered) = only_answered(table, roles) else {
         return Ok(());
-    }
-    let lacks_key = |call: &&Call| {
-        let mut keys = roles.all(Role::Key).iter();
-        keys.all(|at| call.rows().all(|row| table.cell(row, *at).is_none()))
     };
-    let has_text =
-        |call: &Call, at: &Col| cells(table, call, *at).any(|value| value.as_name().is_some());
+    let lacks_key = |call: &&Call| {
+        let reads = calls.functions.all[call.f as usize].usage == Usage::Reads;
+        let is_void = call.outcome == Meaning::Fail || reads && call.outcome == Meaning::Info;
+        let mut keys = roles.all(Role::Key).iter();
+        !is_void && keys.all(|at| call.rows().all(|row| table.cell(row, *at).is_none()))
+    };
     let mut lacking = calls.all.iter().filter(lacks_key);
     let Some((row, call)) = lacking.find_map(|call| Some((call.rows().next()?, call))) else {
         return Ok(());
     };
-    let fields = left.iter().filter(|at| has_text(call, at));
-    let choices = fields.map(|at| Map::of_field(Role::Key, &table.columns[*at].path));
+    let fields = roles.left(table).into_iter();
+    let fields =
+        fields.filter(|(at, _)| cells(table, call, *at).any(|own| own.as_name().is_some()));
+    let choices = fields.map(|(_, column)| Map::of_field(Role::Key, &column.path));
     let found = format!("a call without `{}`", table.columns[answered].path);
     Err(Refusal::of(
         table,
@@ -82,16 +93,13 @@ fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
 
 /// Takes the fields of responses out of the key, if the requests have one. Those that mostly repeat
 /// it are compared with it. Any other may be an encoding.
-pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) -> Settled<()> {
-    let is_in_answer = |at: &Col| {
-        table.lineage(*at).any(|at| {
-            Role::Result.fits(&table.columns[at].name) || is_key_of_answer(&table.columns[at].name)
-        })
-    };
-    if let Some(first) = roles.one(Role::Key).filter(|_| !table.map.names(Role::Key))
-        && roles.all(Role::Key).iter().all(is_in_answer)
-    {
-        find_asked((table, &mut *roles), calls, first)?;
+pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) {
+    let is_in_answer = |at: &Col| is_in_answer(table, *at);
+    if let Some(answered) = only_answered(table, roles) {
+        let mut left = roles.left(table).into_iter().map(|(at, _)| at);
+        if let Some(path) = left.find(|at| is_path_of_key(table, calls, *at, answered)) {
+            roles.give(path, Role::Key);
+        }
     }
     let (mut answered, asked): (Vec<Col>, Vec<Col>) =
         roles.all(Role::Key).iter().copied().partition(is_in_answer);
@@ -121,7 +129,6 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
             _ => {}
         }
     }
-    Ok(())
 }
 
 /// The part of a response that shows it to be for another key.

@@ -9,7 +9,7 @@ use super::data::Data;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
-use super::{parts, zeros};
+use super::{parts, wrapped, zeros};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::formats::times::{PER_NANOSECOND, Written};
@@ -119,7 +119,7 @@ pub(super) fn settle(
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
             || !is_harmless && (is_needed || !is_covered)
         {
-            return Err(refusal((table, roles), at, spread));
+            return Err(refusal(data, calls, at, spread));
         }
         rivals.extend(Reading::offer(&column.path, readings));
     }
@@ -177,16 +177,19 @@ fn watch(
     records.sort_unstable_by_key(|(row, _)| *row);
     for (row, call) in records {
         let f = &calls.functions.all[call.f as usize].name;
-        let end = match call.outcome {
+        let result = (call.answered() == Some(row) && call.outcome == Meaning::Ok).then(|| {
+            let steps = data.argument(call).ok().filter(|_| f == "txn");
+            data.result(call, &steps.unwrap_or_default())
+                .unwrap_or_default()
+        });
+        let end = match &result {
             _ if call.answered() != Some(row) => End::NotYet,
-            Meaning::Ok => End::Success {
+            Some(result) => End::Success {
                 is_stated: roles.type_decides(table, row)
                     || roles.cell(table, row, Role::Status).is_some(),
-                has_result: data
-                    .result(call, &Value::Nil)
-                    .is_ok_and(|result| !lexicon::is_zero(&result)),
+                has_result: !lexicon::is_zero(result),
             },
-            _ => End::NoSuccess,
+            None => End::NoSuccess,
         };
         let begins = call.asked() == Some(row);
         let argument = roles
@@ -201,6 +204,7 @@ fn watch(
             end,
             time: times.find_map(|role| clock.exact((table, roles), row, role)),
             holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
+            steps: result.as_ref().filter(|_| f == "txn"),
         };
         let cells = table.cells(row).filter(|(_, value)| !value.is_nil());
         let values = cells.filter_map(|(at, value)| Some((numbers[at]?, value)));
@@ -317,30 +321,47 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col) -> bool {
         || lexicon::is_message(name) && roles.has(Role::Status)
 }
 
-fn refusal((table, roles): (&Table, &Roles), at: Col, spread: &Spread) -> Refusal {
+fn refusal(data: &Data, calls: &Calls, at: Col, spread: &Spread) -> Refusal {
+    let (table, roles) = (data.table, data.roles);
     let column = &table.columns[at];
+    // No read of such a store returns an object, so that option would accuse it.
+    let has_only_plain_values = wrapped::stores_plain_values(data, calls)
+        && calls
+            .all
+            .iter()
+            .any(|call| data.usage(call) == Usage::Writes);
+    let may_be_whole = |at: Col| {
+        let mut all = (0..table.len()).flat_map(|row| parts::of(table, row, at));
+        let is_member = |part: parts::Part| part.path.ends_with(char::is_alphabetic);
+        !has_only_plain_values || !all.any(is_member)
+    };
     let is_flag = column.all(|value| lexicon::truth(value).is_some());
     let is_answer = spread.answers > 0;
     let could_be = |role: &Role| match role {
         Role::Key | Role::Process => !roles.has(*role),
         Role::Id => roles.are_events && !roles.has(*role),
         Role::Time => roles.are_events && !roles.has(*role) && column.holds_times(),
-        Role::Result | Role::Error => is_answer,
-        Role::Status => is_answer && column.has_few_words(),
+        Role::Result | Role::Error => is_answer && may_be_whole(at),
+        Role::Status => is_answer && column.has_few_words() && may_be_whole(at),
         Role::Found | Role::Applied => is_answer && is_flag,
         Role::Version => is_answer && may_be_version(column),
-        Role::Value | Role::Old | Role::New => column.all(|v| !matches!(v, Value::Bool(_))),
+        Role::Value | Role::Old | Role::New => {
+            column.all(|v| !matches!(v, Value::Bool(_)))
+                && (spread.answers_to_reads == 0 || may_be_whole(at))
+        }
         role => *role == Role::Ignore,
     };
     let roles = Role::all().filter(could_be);
     let choices = roles.map(|role| Map::of_field(role, &column.path));
-    let around = column.parent.filter(|_| is_answer);
+    let around = column.parent.filter(|at| is_answer && may_be_whole(*at));
     let around = around.map(|around| Map::of_field(Role::Result, &table.columns[around].path));
     let rows = (0..table.len()).filter(|_| is_answer);
     let parts = rows
         .map(|row| parts::of(table, row, at))
         .find(|parts| !parts.is_empty());
-    let parts = parts.into_iter().flatten();
+    let names_key =
+        |part: &parts::Part| Role::Key.fits(part.path.rsplit('.').next().unwrap_or_default());
+    let parts = parts.into_iter().flatten().filter(|part| !names_key(part));
     let choices = parts
         .map(|part| Map::of_field(Role::Result, &part.path))
         .chain(choices)

@@ -2,7 +2,7 @@
 
 mod enums;
 
-use crate::formats::lexicon::{Meaning, Role, Usage, plain};
+use crate::formats::lexicon::{Meaning, Role, Usage, plain, truth};
 use crate::formats::map::Map;
 use crate::history::Value;
 
@@ -34,6 +34,12 @@ pub(super) fn reshape(record: &mut Members, map: &Map) {
     for (_, value) in record {
         if let Some(steps) = steps(value) {
             *value = steps;
+        } else if let Value::Map(members) = value
+            && let [(name, inside)] = members.as_mut_slice()
+            && name.as_name() == Some("Txn")
+            && let Some(steps) = steps(inside)
+        {
+            *inside = steps;
         }
     }
 }
@@ -80,7 +86,11 @@ pub(super) fn steps(value: &Value) -> Option<Value> {
         .map(Value::List)
 }
 
-/// An object with any other field is no step, because that field could matter.
+fn is_argument((name, value): &(Value, Value)) -> bool {
+    name.as_name().is_some_and(|name| Role::Value.fits(name)) && !value.is_nil()
+}
+
+/// An object is no step if another field could matter.
 fn step(object: &Value) -> Option<Value> {
     let Value::Map(members) = object else {
         return None;
@@ -91,8 +101,19 @@ fn step(object: &Value) -> Option<Value> {
         parts[0] = Some(name);
         members = inside;
     }
+    let (mut found, has_argument) = (None, members.iter().any(is_argument));
     for (name, value) in members.iter().filter(|(_, value)| !value.is_nil()) {
+        let is_ok = value.as_name().and_then(Meaning::of) == Some(Meaning::Ok);
         let place = match name.as_name()? {
+            name if Role::Found.fits(name) => {
+                found = Some(truth(value)?);
+                continue;
+            }
+            name if is_ok
+                && (Role::Status.fits(name) || has_argument && Role::Result.fits(name)) =>
+            {
+                continue;
+            }
             name if name == "t" || Role::F.fits(name) => 0,
             name if Role::Key.fits(name) => 1,
             name if Role::Value.fits(name) || Role::Result.fits(name) => 2,
@@ -109,6 +130,10 @@ fn step(object: &Value) -> Option<Value> {
         "a" | "append" => "append",
         _ => return None,
     };
+    // A flag must only repeat whether a read has a value.
+    if found.is_some_and(|found| f != "r" || found != value.is_some()) {
+        return None;
+    }
     Some(Value::List(vec![
         Value::str(f),
         key?.clone(),

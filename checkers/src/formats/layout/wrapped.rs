@@ -11,17 +11,21 @@ use crate::history::Value;
 /// The most such readings of a file that are checked.
 const RIVALS_MAX: usize = 32;
 
-/// The readings in which one part of an answer is its result.
-pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
+pub(super) fn stores_plain_values(data: &Data, calls: &Calls) -> bool {
     let is_plain = |value: &Value| match value.as_name() {
         Some(text) => opened(text).is_none(),
         None => !matches!(value, Value::Map(_) | Value::List(_)),
     };
-    let functions = &calls.functions.all;
-    let stores_plain_values = calls.all.iter().all(|call| {
+    calls.all.iter().all(|call| {
         !matches!(data.usage(call), Usage::Writes | Usage::Updates)
             || data.argument(call).is_ok_and(|value| is_plain(&value))
-    });
+    })
+}
+
+/// The readings in which one part of an answer is its result.
+pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
+    let functions = &calls.functions.all;
+    let stores_plain_values = stores_plain_values(data, calls);
     let mut updates = functions.iter().filter(|f| f.usage == Usage::Updates);
     let is_long = |value: &Value| {
         value

@@ -66,7 +66,7 @@ impl Functions {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Word {
     value: Value,
     /// The successes that have it, and their functions.
@@ -76,7 +76,7 @@ struct Word {
 }
 
 /// What the values of one field have shown in completions.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(super) struct Answers {
     has_name_of_error: bool,
     words: Vec<Word>,
@@ -129,6 +129,16 @@ impl Answers {
         word.count += 1;
         word.functions |= function;
         word.is_beside_data |= has_data;
+    }
+
+    /// Counts these words like those beside a read's data, unless they report a failure.
+    pub fn with_successes(&self, successes: &[&Value]) -> Answers {
+        let mut answers = self.clone();
+        for word in &mut answers.words {
+            word.is_beside_data |=
+                successes.contains(&&word.value) && !self.is_trouble(&word.value);
+        }
+        answers
     }
 
     fn of_successes(&self) -> impl Iterator<Item = &Word> {

@@ -18,6 +18,10 @@ const CHANCE_MAX: usize = 4;
 const REPEATS_ONE_IN: usize = 4;
 /// So many reads with data outweigh the name of a field, if each agrees with it as the key.
 const READS_AGAINST_NAME_MIN: usize = 8;
+/// The phase of a test lasts for at least this many calls of each client.
+const PHASE_CALLS_MIN: usize = 8;
+/// So many calls show that a word only follows from their function.
+const CALLS_FOR_FUNCTION_MIN: usize = 32;
 
 /// What the values of one field have shown in requests.
 #[derive(Debug, Default)]
@@ -132,6 +136,16 @@ impl Requests {
         false
     }
 
+    /// Whether its words name the phases of a test, or a setting of each function.
+    fn has_labels(&self, has_key: bool) -> bool {
+        let changes_max = self.last.len() * self.values.len().saturating_sub(1);
+        let are_phases = (1..=changes_max).contains(&self.changes)
+            && self.kept >= PHASE_CALLS_MIN * self.changes;
+        let are_settings =
+            has_key && !self.varies_within_function && self.count >= CALLS_FOR_FUNCTION_MIN;
+        !self.has_other_than_words && (are_phases || are_settings)
+    }
+
     /// Whether the reading as a key is worth a check of a violation (false), and of `valid` (true).
     ///
     /// A valid history stays valid under hardly any wrong key, so that check needs more evidence. A
@@ -160,6 +174,7 @@ impl Requests {
             let may_accuse = self.count == calls
                 && (are_used_as_keys || are_keys && !has_key)
                 && !self.has_sentences
+                && (are_keys || !self.has_labels(has_key))
                 && (are_keys || !self.is_place)
                 && !file.has_keys_in_values;
             [
