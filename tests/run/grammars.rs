@@ -33,6 +33,9 @@ pub const TESTS: &[Test] = tests![
     a_hang_needs_no_fault => finds(&["--with=bug=hangs"], 1, "No response"),
     nodes_that_do_not_replicate,
     a_lifetime_must_survive_a_restart,
+    a_lifetime_is_compared_without_held_clocks,
+    what_depends_on_the_directory_the_process_or_the_reads_is_noise,
+    a_flag_that_a_restart_clears_gives_no_verdict,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
@@ -179,6 +182,53 @@ fn a_lifetime_on_another_clock_gives_no_verdict() -> Outcome {
     needs(&Lab::new()?, "clock")?;
     let lab = notes(|text| text.replace("time.time()", "time.monotonic()"))?;
     expect(&until_failed(&lab, &[]), 2, "remove `clock-steps-ms`");
+    Ok(())
+}
+
+/// A read has these fields too, and lifetimes outlast the run on a clock that is not held.
+fn with_fields(fields: &str) -> Result<Lab, Skipped> {
+    notes(|text| {
+        let shown = r#""text": note["text"],"#;
+        text.replace(shown, &format!("{shown} {fields},"))
+            .replace(
+                "Note = dict",
+                "READS = __import__('collections').Counter()\nNote = dict",
+            )
+            .replace("{1..3}", "3600")
+            .replace("clock-steps-ms", "# clock-steps-ms")
+            .replace("needs-clock", "# needs-clock")
+    })
+}
+
+fn a_lifetime_is_compared_without_held_clocks() -> Outcome {
+    let lab =
+        with_fields(r#""ttl": int(note["expires"] - time.time()) if note["expires"] else -1"#)?;
+    expect(
+        &until_covered(|factor| run(&lab, 3 * factor, &[KILLS])),
+        0,
+        "ttl in `GET",
+    );
+    let losing = until_failed(&lab, &["--with=bug=forgets-lifetimes", KILLS]);
+    expect(&losing, 1, "`ttl` in the response");
+    Ok(())
+}
+
+fn what_depends_on_the_directory_the_process_or_the_reads_is_noise() -> Outcome {
+    let lab = with_fields(
+        r#""file": os.readlink(f"/proc/self/fd/{self.log}"), "pid": os.getpid(),
+                "reads": READS.update([key]) or READS[key]"#,
+    )?;
+    expect(
+        &until_covered(|factor| run(&lab, 3 * factor, &[KILLS])),
+        0,
+        "reads in `GET",
+    );
+    Ok(())
+}
+
+fn a_flag_that_a_restart_clears_gives_no_verdict() -> Outcome {
+    let lab = with_fields(r#""cached": os.lseek(self.log, 0, os.SEEK_CUR) > 0"#)?;
+    expect(&until_failed(&lab, &[KILLS]), 2, r#"field = "cached""#);
     Ok(())
 }
 
