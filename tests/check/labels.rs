@@ -22,23 +22,10 @@ fn the_phases_of_a_test_and_the_settings_of_functions_are_no_keys() {
 }
 
 #[test]
-fn a_flag_is_no_outcome_if_its_transactions_take_effect() {
-    // Each transaction reads a list and appends to it. One in three has the flag.
-    let history = |flag_aborts: bool, is_misordered: bool| {
-        let mut list = Vec::new();
-        let call = |number: usize| {
-            let (has_flag, mut read) = (number.is_multiple_of(3), list.clone());
-            if is_misordered && number == 30 {
-                read.reverse();
-            }
-            list.extend((!has_flag || !flag_aborts).then_some(number));
-            json!({ "op": "txn", "value": [["r", 1, read], ["append", 1, number]], "status": "ok", "zq": has_flag })
-        };
-        in_turn(&Vec::from_iter((1..60).map(call)))
-    };
-    expect(&[], &history(false, false), 0, "valid");
-    expect(&[], &history(false, true), 1, "VIOLATION");
-    expect(&[], &history(true, false), 2, "error=zq");
+fn a_flag_excuses_no_violation_if_its_transactions_take_effect() {
+    let history = with_aborts(&[false, true].map(|flag| json!({ "zq": flag })), true);
+    let misordered = history.replacen("[1,2,3,4,5]", "[1,2,3,5,4]", 1);
+    expect(&[], &misordered, 1, "Diverging reads");
 }
 
 #[test]
@@ -106,4 +93,71 @@ fn a_call_needs_no_key_if_it_has_shown_nothing() {
         let history = in_turn(&[call("put", "ok"), call("get", "ok"), last]);
         expect(&[], &history, exit, said);
     }
+}
+
+/// Each transaction reads a list and appends to it. One in three is aborted, and gets `marks[1]`.
+fn with_aborts(marks: &[Value; 2], aborts_show: bool) -> String {
+    let mut list = Vec::new();
+    let call = |number: usize| {
+        let is_aborted = number.is_multiple_of(3);
+        let mut call = marks[usize::from(is_aborted)].clone();
+        call["ops"] = json!([["r", 1, list], ["append", 1, number]]);
+        list.extend((!is_aborted || aborts_show).then_some(number));
+        call
+    };
+    in_turn(&Vec::from_iter((1..60).map(call)))
+}
+
+#[test]
+fn an_abort_in_any_spelling_decides_no_verdict() {
+    let exception = json!({ "class": "Serialization", "text": "could not serialize access" });
+    for marks in [
+        [json!({ "zq": false }), json!({ "zq": true })],
+        [json!({ "zq": 1 }), json!({ "zq": 0 })],
+        [json!({ "zq": "commit" }), json!({ "zq": "rollback" })],
+        [json!({ "zq": "00000" }), json!({ "zq": "40P01" })],
+        [
+            json!({ "commit_ts": 881_393 }),
+            json!({ "commit_ts": null }),
+        ],
+        [json!({}), json!({ "zq": exception })],
+    ] {
+        expect(&[], &with_aborts(&marks, false), 2, "valid with");
+        expect(&[], &with_aborts(&marks, true), 2, "violation with");
+    }
+}
+
+#[test]
+fn a_tenant_a_prefix_or_a_flag_may_be_a_part_of_the_key() {
+    // Two objects get a write each, and are then read in a changing order.
+    let history = |name: &str, parts: &[Value; 2], leaks: bool| {
+        let call = |number: usize| {
+            let part = (number + number / 4) % 2;
+            let last = number / 4 * 4 + 1;
+            let (f, field, value) = match number % 4 {
+                0 | 1 => ("put", "value", number),
+                _ => ("get", "result", if leaks { last } else { number - 2 }),
+            };
+            json!({ "op": f, "key": "a", field: value + 1, name: parts[part] })
+        };
+        in_turn(&Vec::from_iter((0..40).map(call)))
+    };
+    for (name, parts) in [("tenant", ["t1", "t2"]), ("zq", ["/cfg/a", "/cfg/b"])] {
+        let (parts, option) = (parts.map(Value::from), format!("key=key,key={name}"));
+        for leaks in [false, true] {
+            expect(&[], &history(name, &parts, leaks), 2, &option);
+        }
+    }
+    let flags = [false, true].map(Value::from);
+    expect(&[], &history("zq", &flags, false), 2, "key=key,key=zq");
+}
+
+#[test]
+fn a_call_may_have_only_its_end_and_its_duration() {
+    let history = "op,client,value,ts_ms,elapsed_ms\nput,0,1,10,5\nput,0,2,30,15\nget,1,1,40,20\n";
+    let map = "end=ts_ms,duration=elapsed_ms";
+    expect(&["--format", "csv"], history, 254, map);
+    expect(&["--format", "csv", "--map", map], history, 0, "valid");
+    let later = history.replace("40,20", "40,5");
+    expect(&["--format", "csv", "--map", map], &later, 1, "Stale read");
 }

@@ -217,7 +217,8 @@ pub(super) fn is_incidental(name: &str) -> bool {
                         host hostname node server replica endpoint addr address ip port peer \
                         leader term region zone trace stacktrace stack backtrace level logger \
                         seq seqno sequence index idx i line attempt attempts retries retry \
-                        comment note notes description debug meta uuid consistency isolation";
+                        comment note notes description debug meta uuid consistency isolation \
+                        cached via gateway upstream backend proxy pod coordinator";
     const IDS: &str = "op operation call request req trace span run test event msg message \
                        node server replica leader correlation seq sequence";
     let mut words = words(name);
@@ -371,13 +372,19 @@ pub(super) fn is_zero(value: &Value) -> bool {
     matches!(value, Value::Nil | Value::Int(0)) || value.as_name() == Some("")
 }
 
+/// The SQLSTATE of a statement without an error.
+pub(super) const SQL_SUCCESS: &str = "00000";
+
 /// Whether the value of an error field means "no error".
 pub(crate) fn is_no_error(value: &Value) -> bool {
     match value {
         Value::Nil | Value::Bool(false) | Value::Int(0) => true,
+        Value::List(errors) => errors.is_empty(),
         value => value.as_name().is_some_and(|word| {
             let word = plain(word);
-            word.is_empty() || lists("nil null none noerror ok success", &word)
+            word.is_empty()
+                || word == SQL_SUCCESS
+                || lists("nil null none noerror ok success", &word)
         }),
     }
 }

@@ -152,7 +152,7 @@ impl Unused {
         );
         self.reads_with_data += usize::from(has_result && function.reads);
         if let Some(steps) = event.steps {
-            self.effects.see(steps, values);
+            self.effects.see(steps, values, self.fields.len());
         }
         for (number, value) in values.iter().copied() {
             // It only repeats the function.
@@ -196,12 +196,32 @@ impl Unused {
         if !field.is_incidental {
             readings.extend(field.answers.as_result(path, &self.functions));
         }
-        let answers = (field.answers).with_successes(&self.effects.of_successes(number));
-        readings.extend(answers.as_outcome(path, &self.functions, field.is_incidental));
+        readings.extend(self.as_outcome(number));
         if !self.has_times && !self.has_whole_calls {
             readings.extend(self.as_time(number));
         }
         readings.extend(self.as_key(number, keys));
+        readings
+    }
+
+    /// A store whose aborts take effect looks like one with a harmless flag, so the effects of
+    /// transactions can uphold a violation, but never `valid`.
+    fn as_outcome(&self, number: usize) -> Vec<Reading> {
+        let field = &self.fields[number];
+        let of = |answers: &Answers, is_stricter: bool| {
+            let all = answers.as_outcome(&field.path, &self.functions, field.is_incidental);
+            all.into_iter()
+                .filter(move |own| own.is_stricter == is_stricter)
+        };
+        let cleared = (field.answers).with_successes(&self.effects.of_successes(number));
+        let for_valid = if field.requests.has_phases() { &cleared } else { &field.answers };
+        let mut readings = Vec::from_iter(of(&cleared, false).chain(of(for_valid, true)));
+        let names_commit = lexicon::plain(&field.path).contains("commit");
+        if readings.is_empty()
+            && (self.effects.has_less_without(number)).is_some_and(|is_so| is_so || names_commit)
+        {
+            readings.extend(field.answers.as_mark_of_success(&field.path));
+        }
         readings
     }
 
@@ -262,6 +282,11 @@ impl Reading {
             map: map.clone(),
             is_stricter,
         })
+    }
+
+    /// The map of a reading in which some calls have failed.
+    pub fn with_failures(&self) -> Option<Map> {
+        (self.role == Role::Status && self.is_stricter).then(|| self.map.clone())
     }
 
     /// The user sees only the first reading that changes the verdict, so each names the others.

@@ -139,13 +139,13 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
 pub(super) fn has_assertion_beside_fault(output: &str) -> bool {
     let listed = output.lines().filter(|line| reports_failed_test(line));
     let reasons = Vec::from_iter(listed.filter_map(|line| Some(line.split_once(" - ")?.1)));
-    let has_reason = |starts: [&str; 2]| {
+    let has_reason = |starts: &[&str]| {
         let mut all = reasons.iter();
         all.any(|reason| starts.iter().any(|start| reason.starts_with(start)))
     };
     // An assertion may be about the exit code of `faultbench fault`.
-    has_reason(["faultbench.Fault", "subprocess.Called"])
-        && has_reason(["assert", "Assert"])
+    has_reason(&["faultbench.Fault", "subprocess.Called"])
+        && has_reason(&["assert", "Assert", "Failed: DID"])
         && !output.contains("CompletedProcess(")
         && !output.contains(FAILED_BY_ITSELF)
 }

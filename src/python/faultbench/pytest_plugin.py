@@ -146,7 +146,9 @@ def _kind(failure: pytest.ExceptionInfo[BaseException]) -> str:
         return "fault"
     if any(isinstance(error, AssertionError) for error in chain):
         return "assertion" if isinstance(chain[0], AssertionError) else "hidden"
-    return "own" if _is_own(failure) else "other"
+    if _is_own(failure):
+        return "own"
+    return "assertion" if isinstance(failure.value, pytest.fail.Exception) else "other"
 
 
 @pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]

@@ -201,9 +201,10 @@ impl Clock {
     pub fn span(&self, (table, roles): (&Table, &Roles), row: Row) -> Settled<Span> {
         let exact = |role| self.exact((table, roles), row, role);
         let refuse = |words| Refusal::of(table, row, words, []);
-        let start =
-            exact(Role::Start).ok_or_else(|| refuse(["an operation without a start", "a time"]))?;
         let length = exact(Role::Duration).filter(|length| *length >= 0);
+        let from_end = || Some(exact(Role::End)?.saturating_sub(length?));
+        let start = exact(Role::Start).or_else(from_end);
+        let start = start.ok_or_else(|| refuse(["an operation without a start", "a time"]))?;
         let is_endless = roles
             .cell(table, row, Role::End)
             .and_then(Written::of)

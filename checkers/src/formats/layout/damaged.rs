@@ -20,7 +20,8 @@ pub(super) fn drop_records(table: &mut Table, roles: &Roles) -> Vec<Refusal> {
 }
 
 fn lacking(table: &Table, roles: &Roles, row: Row) -> Option<Role> {
-    let needed: &[Role] = if roles.are_events { &[Role::Type] } else { &[Role::Start, Role::F] };
+    let time = if roles.has(Role::Start) { Role::Start } else { Role::End };
+    let needed: &[Role] = if roles.are_events { &[Role::Type] } else { &[time, Role::F] };
     Role::all().find(|role| match roles.cell(table, row, *role) {
         None => needed.contains(role) && roles.has(*role),
         Some(value) => {

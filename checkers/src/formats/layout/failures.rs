@@ -51,7 +51,7 @@ pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Sa
         match call.outcome {
             Meaning::Fail if meaning_of(error) == Some(Meaning::Fail) => {}
             Meaning::Fail => failures.see(error, unknown_cause),
-            _ if is_answer(table, at) => {
+            _ if is_answer(table, at) || lexicon::truth(error) == Some(true) => {
                 answers.insert(&table.columns[at].path);
             }
             _ => refusals.see(error, ErrorText::refusal),

@@ -114,12 +114,15 @@ pub(super) fn settle(
             || could_be_amount((table, roles), calls, at)
             || calls.have_overlapped && is_everywhere;
         let may_go_on = table.map.checks_rivals || readings.is_empty();
+        // What only describes an error, such as its class, cannot make that a success.
+        let is_of_errors = spread.successes + spread.of_swaps == 0 && spread.answers == spread.rows;
         let is_covered = roles.are_standard
+            || is_of_errors && readings.is_empty()
             || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
             || !is_harmless && (is_needed || !is_covered)
         {
-            return Err(refusal(data, calls, at, spread));
+            return Err(refusal((data, calls), at, spread, &readings));
         }
         rivals.extend(Reading::offer(&column.path, readings));
     }
@@ -321,7 +324,12 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col) -> bool {
         || lexicon::is_message(name) && roles.has(Role::Status)
 }
 
-fn refusal(data: &Data, calls: &Calls, at: Col, spread: &Spread) -> Refusal {
+fn refusal(
+    (data, calls): (&Data, &Calls),
+    at: Col,
+    spread: &Spread,
+    readings: &[Reading],
+) -> Refusal {
     let (table, roles) = (data.table, data.roles);
     let column = &table.columns[at];
     // No read of such a store returns an object, so that option would accuse it.
@@ -364,6 +372,7 @@ fn refusal(data: &Data, calls: &Calls, at: Col, spread: &Spread) -> Refusal {
     let parts = parts.into_iter().flatten().filter(|part| !names_key(part));
     let choices = parts
         .map(|part| Map::of_field(Role::Result, &part.path))
+        .chain(readings.iter().filter_map(Reading::with_failures))
         .chain(choices)
         .chain(around);
     let found = format!("the field `{}` could change the verdict", column.path);

@@ -212,6 +212,7 @@ impl Roles {
     }
 
     fn find_function(&mut self, table: &Table) {
+        let are_events = self.has(Role::Type);
         self.fill(table, Role::F, |column| {
             let is_known = |value: &Value| {
                 let word = word_of(value);
@@ -229,7 +230,11 @@ impl Roles {
                 Some(rank) if column.words.iter().any(is_known) => Some(rank),
                 None if column.all(is_known) && !is_data => Some(100),
                 Some(_) if holds_outcomes(column) => None,
-                Some(rank) if column.all(is_scalar) => Some(200 + rank),
+                Some(rank)
+                    if column.all(is_scalar) && (are_events || 2 * column.filled > table.len()) =>
+                {
+                    Some(200 + rank)
+                }
                 _ => None,
             }
         });
@@ -373,7 +378,8 @@ impl Roles {
             let fitting = left.iter().filter(move |(_, column)| fits(column));
             fitting.map(move |(_, column)| Map::of_field(role, &column.path))
         };
-        let has_no_times = !self.are_events && !self.has(Role::Start);
+        let has_only_ends = self.has(Role::End) && self.has(Role::Duration);
+        let has_no_times = !self.are_events && !self.has(Role::Start) && !has_only_ends;
         let lacks = |role| match role {
             Role::Start => has_no_times,
             _ => !self.are_events && !self.has(role) && !self.has(Role::Duration),
@@ -399,7 +405,10 @@ impl Roles {
             (
                 words,
                 types
-                    .chain(offer(Role::Start, Column::holds_times))
+                    .chain(offer(Role::Start, |column| {
+                        column.holds_times() && !Role::Duration.fits(&column.name)
+                    }))
+                    .chain(self.ends_with_durations(table))
                     .collect(),
             )
         } else if !self.are_events && !self.has(Role::End) && !self.has(Role::Duration) {
@@ -427,6 +436,20 @@ impl Roles {
             return Ok(());
         };
         Err(Refusal::of(table, 0, words, choices))
+    }
+
+    /// A log may have the time at which it wrote a call down, and how long that call took.
+    fn ends_with_durations(&self, table: &Table) -> Vec<Map> {
+        let times = self.left(table).into_iter().map(|(_, column)| column);
+        let (lengths, ends): (Vec<_>, Vec<_>) = times
+            .filter(|column| column.holds_times())
+            .partition(|column| Role::Duration.fits(&column.name));
+        let with_length = |end: &&Column| {
+            let mut map = Map::of_field(Role::End, &end.path);
+            map.add(&Map::of_field(Role::Duration, &lengths.first()?.path));
+            Some(map)
+        };
+        ends.iter().filter_map(with_length).collect()
     }
 
     /// Whether the values are transactions, which need no function.

@@ -5,7 +5,7 @@
 
 use super::{End, Reading, names_node};
 use crate::formats::hints::ErrorText;
-use crate::formats::lexicon::{self, Meaning, Role, Usage};
+use crate::formats::lexicon::{self, Meaning, Role, SQL_SUCCESS, Usage};
 use crate::formats::map::{ANY, Map, word_of};
 use crate::formats::times::Written;
 use crate::history::Value;
@@ -135,6 +135,8 @@ impl Answers {
     pub fn with_successes(&self, successes: &[&Value]) -> Answers {
         let mut answers = self.clone();
         for word in &mut answers.words {
+            let has_no_value = lexicon::is_zero(&word.value) && successes.contains(&&Value::Nil);
+            word.is_beside_data |= has_no_value;
             word.is_beside_data |=
                 successes.contains(&&word.value) && !self.is_trouble(&word.value);
         }
@@ -148,6 +150,12 @@ impl Answers {
     fn is_flag(&self) -> bool {
         let mut words = self.of_successes();
         words.all(|word| lexicon::truth(&word.value).is_some())
+    }
+
+    /// Whether it is a flag that is written as 0 and 1.
+    fn has_bits(&self) -> bool {
+        let is_bit = |word: &Word| matches!(word.value, Value::Int(0 | 1));
+        self.of_successes().count() == 2 && self.of_successes().all(is_bit)
     }
 
     /// The functions of which some successes lack the field.
@@ -247,6 +255,26 @@ impl Answers {
         refusals
     }
 
+    /// The readings in which only a success has the field, as with the time of a commit.
+    pub fn as_mark_of_success(&self, path: &str) -> Vec<Reading> {
+        let reading = |other: Meaning| {
+            let mut map = Map::of_field(Role::Status, path);
+            let zeros = self.words.iter().filter(|word| word.value == Value::Int(0));
+            for word in [""].into_iter().chain(zeros.map(|_| "0")) {
+                map.add(&Map::of_word(path, word, other.name()));
+            }
+            map.add(&Map::of_word(path, ANY, Meaning::Ok.name()));
+            Reading {
+                what: "only in operations that succeeded",
+                role: Role::Status,
+                map,
+                is_stricter: other == Meaning::Fail,
+            }
+        };
+        let outcomes = [Meaning::Info, Meaning::Fail].into_iter();
+        outcomes.filter(|_| self.filled != 0).map(reading).collect()
+    }
+
     /// The functions of the calls that have one of these words, or lack the field.
     fn succeeding(&self, successes: &[&Word], functions: &Functions) -> Mask {
         let lacking = self.lacking(functions);
@@ -269,7 +297,9 @@ impl Answers {
         };
         let has_failures = self.words.iter().any(|word| is_failure(&word));
         let is_success = |word: &&Word| {
-            let is_blank = lexicon::is_no_error(&word.value) && word.value != Value::Bool(false);
+            // Either value of a flag may stand for success.
+            let is_off = word.value == Value::Bool(false) || self.has_bits();
+            let is_blank = lexicon::is_no_error(&word.value) && !is_off;
             !is_failure(word) && (word.is_beside_data || is_blank || is_incidental)
         };
         let known = Vec::from_iter(self.of_successes().filter(is_success));
@@ -304,7 +334,13 @@ impl Answers {
             let is_apart = word.functions & succeeding != 0;
             let is_rare = word.count <= CHANCE_MAX && (lacking != 0 || !successes.is_empty());
             match &word.value {
-                Value::Int(_) => has_codes,
+                _ if successes
+                    .iter()
+                    .any(|own| own.value.as_name() == Some(SQL_SUCCESS)) =>
+                {
+                    true
+                }
+                Value::Int(_) => has_codes || self.has_bits() && is_apart,
                 Value::Bool(is_so) => is_apart || is_rare && (*is_so || !successes.is_empty()),
                 value => is_words(value) && (is_apart || is_rare),
             }

@@ -21,7 +21,10 @@ const EVIDENCE_MIN: usize = 8;
 /// The writes with one word show at least this often, compared with those with any other.
 const SHARE_MIN: f64 = 0.75;
 
-/// The transactions that have one word in one field.
+/// Stands for a field whose only word is nil, so that one entry has all transactions.
+const ALL: usize = usize::MAX;
+
+/// The transactions that have one word in one field. Nil stands for no value, or for 0.
 #[derive(Debug)]
 struct Marked {
     field: usize,
@@ -45,8 +48,8 @@ fn digest(key: &Value, element: &Value) -> u64 {
 
 impl Effects {
     /// Notes the steps of a successful transaction, with the value of each field that it has.
-    pub fn see(&mut self, steps: &Value, values: &[(usize, &Value)]) {
-        let mut open = self.numbers_of(values);
+    pub fn see(&mut self, steps: &Value, values: &[(usize, &Value)], fields: usize) {
+        let mut open = self.numbers_of(values, fields);
         open.retain(|at| self.all[*at].writes.len() < WRITES_MAX);
         self.remaining = if open.is_empty() {
             self.remaining.saturating_sub(1)
@@ -80,12 +83,18 @@ impl Effects {
         }
     }
 
-    fn numbers_of(&mut self, values: &[(usize, &Value)]) -> Vec<usize> {
-        let is_word = |value: &Value| matches!(value, Value::Bool(_)) || is_words(value);
+    fn numbers_of(&mut self, values: &[(usize, &Value)], fields: usize) -> Vec<usize> {
+        let is_word =
+            |value: &Value| matches!(value, Value::Bool(_) | Value::Int(1)) || is_words(value);
         let words = values.iter().copied().filter(|(_, value)| is_word(value));
         let mut numbers = Vec::new();
-        // Other transactions may lack the field, so all together have an entry too.
-        for (field, word) in [(usize::MAX, &Value::Nil)].into_iter().chain(words) {
+        let is_blank = |field: &usize| {
+            values
+                .iter()
+                .all(|(own, value)| own != field || is_zero(value))
+        };
+        let blank = [ALL].into_iter().chain((0..fields).filter(is_blank));
+        for (field, word) in blank.map(|field| (field, &Value::Nil)).chain(words) {
             let known = (self.all.iter()).position(|own| own.field == field && own.word == *word);
             if known.is_none() && self.all.len() < WORDS_MAX {
                 numbers.push(self.all.len());
@@ -101,20 +110,36 @@ impl Effects {
         numbers
     }
 
+    fn shown_of(&self, marked: &Marked) -> usize {
+        let writes = marked.writes.iter();
+        writes.filter(|write| self.shown[write]).count()
+    }
+
     /// The words of this field whose transactions have succeeded.
     pub fn of_successes(&self, field: usize) -> Vec<&Value> {
         let share = |marked: &Marked| {
-            let shown = marked
-                .writes
-                .iter()
-                .filter(|write| self.shown[write])
-                .count();
+            let shown = self.shown_of(marked);
             let is_enough = shown.min(marked.with_data) >= EVIDENCE_MIN;
             if is_enough { shown as f64 / marked.writes.len() as f64 } else { 0.0 }
         };
         let own = self.all.iter().filter(|marked| marked.field == field);
-        let best = self.all.iter().map(share).fold(0.0, f64::max);
+        let best = own
+            .clone()
+            .chain(self.all.first())
+            .map(share)
+            .fold(0.0, f64::max);
         let successful = own.filter(|marked| share(marked) > SHARE_MIN * best);
         successful.map(|marked| &marked.word).collect()
+    }
+
+    /// Whether the writes of the transactions without this field have shown far less than others.
+    /// `None` if there are no such writes.
+    pub fn has_less_without(&self, field: usize) -> Option<bool> {
+        let share = |field: usize| {
+            let mut all = self.all.iter().filter(|marked| !marked.writes.is_empty());
+            let blank = all.find(|marked| marked.field == field && marked.word.is_nil())?;
+            Some(self.shown_of(blank) as f64 / blank.writes.len() as f64)
+        };
+        Some(2.0 * share(field)? < share(ALL)?)
     }
 }

@@ -29,12 +29,17 @@ pub(super) struct Requests {
     /// Whether a name that is usually incidental may name the object, as an array's index or a
     /// shard's region does.
     is_place: bool,
+    /// Whether its name says that it holds keys, as a tenant does.
+    is_scope: bool,
     /// Whether its name says that it is something else than a key.
     has_other_meaning: bool,
     count: usize,
-    /// Each value, with the first client that had it.
-    values: FxHashMap<u64, i64>,
+    /// Each value, with the first client and the first function that had it.
+    values: FxHashMap<u64, (i64, u64)>,
     repeats: usize,
+    /// The repeats in another function. A route such as `/get/a` has none.
+    repeats_across: usize,
+    has_flags: bool,
     /// The value in each client's last request.
     last: FxHashMap<i64, u64>,
     /// How often a client has changed the value from one call to the next, and how often none did.
@@ -77,12 +82,16 @@ pub(crate) fn names_key(text: &str) -> bool {
 impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
         const PLACES: &str = "index idx i addr address line region zone";
+        const SCOPES: &str = "tenant namespace ns account acct bucket table collection";
         let is_place = PLACES.split(' ').any(|place| place == lexicon::plain(name));
         // `served_by` names whoever has answered.
         let words = lexicon::words(name);
         let is_agent = matches!(words.as_slice(), [.., _, last] if last == "by");
         Requests {
             is_place,
+            is_scope: SCOPES
+                .split(' ')
+                .any(|scope| words.iter().any(|word| word == scope)),
             has_other_meaning: is_incidental && !is_place || is_agent,
             ..Requests::default()
         }
@@ -92,7 +101,7 @@ impl Requests {
     pub fn see(&mut self, event: Event, value: &Value) -> bool {
         if self.has_other_meaning {
             let may_be_key = is_name(value)
-                || value.as_int().is_some()
+                || matches!(value, Value::Int(_) | Value::Bool(_))
                 || value.as_name().is_some_and(names_key);
             // Measurements and the IDs of requests have many values, with few repetitions.
             let is_spread = self.values.len() > NAMED_VALUES_MAX && self.has_other_than_keys;
@@ -103,7 +112,8 @@ impl Requests {
         }
         let flag = lexicon::truth(value).filter(|_| matches!(value, Value::Bool(_)));
         let digest = digest(value).or(flag.map(u64::from));
-        self.is_ruled_out |= flag.is_some() || digest.is_none();
+        self.is_ruled_out |= digest.is_none();
+        self.has_flags |= flag.is_some();
         let Some(digest) = digest else {
             return false;
         };
@@ -113,15 +123,17 @@ impl Requests {
             return asked == Some(&digest) && !self.has_other_meaning;
         }
         self.count += 1;
+        let function = FxBuildHasher.hash_one(event.f);
         if !self.varies_within_function {
-            let first = self.of_functions.entry(FxBuildHasher.hash_one(event.f));
+            let first = self.of_functions.entry(function);
             self.varies_within_function = *first.or_insert(digest) != digest;
         }
-        if let Some(first) = self.values.get(&digest) {
+        if let Some((client, first_function)) = self.values.get(&digest) {
             self.repeats += 1;
-            self.has_shared_text |= *first != event.client && is_name(value);
+            self.repeats_across += usize::from(*first_function != function);
+            self.has_shared_text |= *client != event.client && is_name(value);
         } else if self.values.len() < VALUES_MAX {
-            self.values.insert(digest, event.client);
+            self.values.insert(digest, (event.client, function));
             self.has_sentences |= is_sentence(value);
             self.has_other_than_keys =
                 self.has_other_than_keys || !value.as_name().is_some_and(names_key);
@@ -136,14 +148,19 @@ impl Requests {
         false
     }
 
-    /// Whether its words name the phases of a test, or a setting of each function.
-    fn has_labels(&self, has_key: bool) -> bool {
+    /// Whether each client passes through its words once, as through the phases of a test.
+    pub fn has_phases(&self) -> bool {
         let changes_max = self.last.len() * self.values.len().saturating_sub(1);
-        let are_phases = (1..=changes_max).contains(&self.changes)
-            && self.kept >= PHASE_CALLS_MIN * self.changes;
-        let are_settings =
-            has_key && !self.varies_within_function && self.count >= CALLS_FOR_FUNCTION_MIN;
-        !self.has_other_than_words && (are_phases || are_settings)
+        !self.has_other_than_words
+            && (1..=changes_max).contains(&self.changes)
+            && self.kept >= PHASE_CALLS_MIN * self.changes
+    }
+
+    /// Whether each function has a word of its own.
+    fn has_settings(&self) -> bool {
+        !self.has_other_than_words
+            && !self.varies_within_function
+            && self.count >= CALLS_FOR_FUNCTION_MIN
     }
 
     /// Whether the reading as a key is worth a check of a violation (false), and of `valid` (true).
@@ -153,14 +170,15 @@ impl Requests {
     /// if the calls have another key.
     ///
     /// A name such as `node` keeps its meaning, unless the values are spelled like keys. Other
-    /// values under it can only lift a violation, if clients switch between them all the time.
+    /// values under it, and flags, can only lift a violation, if clients switch between them all
+    /// the time.
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let calls = file.calls;
         let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
         let are_keys =
             !self.has_other_than_keys && (self.varies_within_function || calls <= CHANCE_MAX);
         let has_shared_words = self.has_shared_text && !self.has_other_than_words;
-        let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys {
+        let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys || self.has_flags {
             let is_switched =
                 self.changes * REPEATS_ONE_IN >= calls && self.repeats * REPEATS_ONE_IN >= calls;
             [
@@ -171,10 +189,13 @@ impl Requests {
             let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
                 && !(has_key && self.has_other_than_words)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
+            let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
-                && (are_used_as_keys || are_keys && !has_key)
+                && (are_used_as_keys
+                    || are_keys && !has_key
+                    || (are_keys || self.is_scope) && are_shared)
                 && !self.has_sentences
-                && (are_keys || !self.has_labels(has_key))
+                && (are_keys || !self.has_phases() && !(has_key && self.has_settings()))
                 && (are_keys || !self.is_place)
                 && !file.has_keys_in_values;
             [
