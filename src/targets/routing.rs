@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use super::NodeCommand;
 use super::location::{ClientLocation, Network, Pipes};
-use super::outcomes::{in_doubt, unavailable};
+use super::outcomes::{declined, in_doubt, unavailable};
 use super::reading::Rules;
 use super::reading::response::{Ending, Response};
 use super::session::NodeClient;
@@ -161,8 +161,10 @@ impl Routed {
     async fn make(&mut self, call: &Call) -> Outcome {
         self.was_refused = false;
         if matches!(call, Call::Grammar { call } if call.is_local()) {
-            self.last_node = self.own;
-            return self.clients[self.own.0].call(call).await;
+            return match self.send(self.own, call).await {
+                (_, Reply::Refused(_)) => declined("this node leaves reads to the leader"),
+                (outcome, _) => outcome,
+            };
         }
         if !call.is_read() {
             self.last_updated = self.routes.destination_of_update(self.own, call);

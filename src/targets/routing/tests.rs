@@ -1,6 +1,7 @@
 //! The laws of routing, on a model of a cluster whose nodes change their behavior.
 
 use faultbench_checkers::Value;
+use faultbench_workloads::grammar::{Dump, GrammarCall, Group};
 use proptest::prelude::*;
 
 use super::*;
@@ -171,4 +172,23 @@ fn the_leader_changes_only_once_it_has_refused_or_failed() {
         routes.note_update(NodeId(node), reply);
         assert_eq!(routes.leader(), expected.map(NodeId));
     }
+}
+
+#[test]
+fn a_follower_that_refuses_reads_has_no_copy_to_show() {
+    let cluster = Cluster::new();
+    cluster.model.lock().roles = vec![Role::Leads, Role::Refuses(Some(0)), Role::Down];
+    let dump = Call::from(GrammarCall::Dump(Dump {
+        group: Group(1),
+        reads: Vec::new(),
+        is_local: true,
+        is_retry: false,
+    }));
+    run(async {
+        for own in 0..3 {
+            let (outcome, nodes) = cluster.call(own, &dump).await;
+            let is_declined = matches!(outcome, Outcome::Fail(Failure::Declined(_)));
+            assert_eq!((is_declined, nodes), (own == 1, vec![own]));
+        }
+    });
 }
