@@ -36,6 +36,7 @@ pub const TESTS: &[Test] = tests![
     a_lifetime_is_compared_without_held_clocks,
     what_depends_on_the_directory_the_process_or_the_reads_is_noise,
     a_flag_that_a_restart_clears_gives_no_verdict,
+    data_that_expires_in_the_run_gives_no_verdict,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
@@ -223,6 +224,15 @@ fn what_depends_on_the_directory_the_process_or_the_reads_is_noise() -> Outcome 
         0,
         "reads in `GET",
     );
+    Ok(())
+}
+
+fn data_that_expires_in_the_run_gives_no_verdict() -> Outcome {
+    let lab = notes(|text| {
+        text.replace("clock-steps-ms", "# clock-steps-ms")
+            .replace("needs-clock", "# needs-clock")
+    })?;
+    expect(&until_failed(&lab, &[KILLS]), 2, "may have run out");
     Ok(())
 }
 

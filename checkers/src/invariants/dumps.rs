@@ -18,6 +18,7 @@ mod choices;
 mod comparison;
 mod difference;
 mod doubts;
+mod expiry;
 mod fields;
 mod findings;
 mod ids;
@@ -159,6 +160,7 @@ impl Dumps {
     }
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>, noise: &Noise<'_>) {
+        let expired = expiry::extract_expired(&mut found, &self.0, &noise.ignored);
         let shared = ids::extract_freed(&mut found, &self.0);
         let selected = selections::extract(&mut found, &self.0, &noise.ignored);
         let certain = BTreeSet::from_iter(
@@ -191,7 +193,9 @@ impl Dumps {
                 .take(Report::FINDINGS_MAX)
                 .map(|it| findings::of(it, &self.0)),
         );
-        if let Some(read) = shared {
+        if let Some(request) = expired {
+            report.doubt(doubts::about_expiry(request));
+        } else if let Some(read) = shared {
             report.doubt(ids::about_shared(&read));
         } else if let Some((_, name, path, _)) = selected.first().map(Mismatch::signature) {
             report.doubt(doubts::about_field(
@@ -236,7 +240,7 @@ impl Checker for Dumps {
         }
         let about_field = doubtful
             .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
-        let about_unwritten = || doubts::about_unwritten(&noise.ignored, &self.0);
+        let about_unwritten = || doubts::about_unwritten(&noise.ignored);
         if let Some(why) = doubts::about_refusals(&self.0)
             .or(about_field)
             .or_else(about_unwritten)

@@ -45,6 +45,9 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
     if !context.plan.setting.references.is_empty() {
         event[dumps::OTHER_BUILD] = true.into();
     }
+    if !groups.is_clock_held() {
+        event[dumps::RUNNING_CLOCKS] = true.into();
+    }
     context.recorder.events().write(dumps::GRAMMAR, &event);
     for node in context.topology.servers() {
         let (mut worker, probe) = (

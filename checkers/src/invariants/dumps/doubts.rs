@@ -1,6 +1,6 @@
 //! What can keep the comparisons from giving a verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::findings::excerpt;
 use super::ids;
@@ -83,6 +83,14 @@ pub(super) fn about_refusals(recorded: &Recorded) -> Option<String> {
     ))
 }
 
+pub(super) fn about_expiry(request: &str) -> String {
+    format!(
+        "a group differs, but the lifetime from `{}` may have run out. Give lifetimes that outlast \
+         the run, or list the rules with short ones under `needs-clock`",
+        excerpt(request, 0)
+    )
+}
+
 /// Why a field that varies on reference instances is not simply ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Doubt {
@@ -93,29 +101,23 @@ pub(super) enum Doubt {
     IsRenewed,
 }
 
-/// The entry for a field in the responses to a read, or to the operations of a name.
-fn entry(request: &str, path: &str, recorded: &Recorded) -> Ignore {
-    let is_read = recorded.is_read(request);
+fn in_all(field: &str) -> Ignore {
     Ignore {
-        request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
-        field: path.strip_prefix('/').map(str::to_owned),
+        request: "*".to_owned(),
+        field: Some(field.to_owned()),
         only: None,
     }
 }
 
-/// Names all such fields at once, each with one entry.
-pub(super) fn about_unwritten(ignored: &Ignored<'_>, recorded: &Recorded) -> Option<String> {
-    let mut entries = BTreeMap::<&str, Ignore>::new();
-    for (request, path) in &ignored.unwritten {
-        let own = entries.entry(path.trim_start_matches('/'));
-        own.and_modify(|shared| shared.request = "*".to_owned())
-            .or_insert_with(|| entry(request, path, recorded));
-    }
-    let fields = Vec::from_iter(entries.keys().map(|field| format!("`{field}`")));
-    let entries = Vec::from_iter(entries.values().map(Ignore::to_string));
+/// Names all such fields at once. Other requests will have them too.
+pub(super) fn about_unwritten(ignored: &Ignored<'_>) -> Option<String> {
+    let paths = ignored.unwritten.iter();
+    let paths = BTreeSet::from_iter(paths.map(|(_, path)| path.trim_start_matches('/')));
+    let fields = Vec::from_iter(paths.iter().map(|path| format!("`{path}`")));
+    let entries = Vec::from_iter(paths.iter().map(|path| in_all(path).to_string()));
     (!entries.is_empty()).then(|| {
         format!(
-            "the store has changed {}, which no client has written and no operation decides. If \
+            "the store has changed {}, which no client has written. If \
              it must keep that, look for a bug there; otherwise add {} to `ignore`",
             fields.join(" and "),
             entries.join(" and ")
@@ -125,9 +127,15 @@ pub(super) fn about_unwritten(ignored: &Ignored<'_>, recorded: &Recorded) -> Opt
 
 pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Recorded) -> String {
     let is_order = doubt == Doubt::OrderFollowsOperations;
-    let ignore = Ignore {
-        only: is_order.then_some(Only::Order),
-        ..entry(request, path, recorded)
+    let is_read = recorded.is_read(request);
+    let ignore = match path.rsplit_once('/') {
+        // Each read of the data has its lifetime.
+        Some((_, name)) if doubt == Doubt::IsRenewed => in_all(name),
+        _ => Ignore {
+            request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
+            field: path.strip_prefix('/').map(str::to_owned),
+            only: is_order.then_some(Only::Order),
+        },
     };
     let field = ignore.field.as_ref().map(|field| format!("`{field}` in "));
     let order = if is_order { "the order of " } else { "" };

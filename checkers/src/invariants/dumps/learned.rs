@@ -15,7 +15,7 @@ pub(super) struct Ignored<'a> {
     choices: BTreeSet<&'a str>,
     /// By name and path, the parts of the texts and rows that vary.
     parts: BTreeMap<&'a str, BTreeMap<String, Parts>>,
-    /// By the read.
+    /// By the name of a request.
     pub lifetimes: BTreeMap<&'a str, Vec<Lifetime>>,
     /// The fields that have changed but show nothing written, each with its request. In their
     /// paths, `*` is any name.

@@ -12,11 +12,12 @@ use super::texts::{self, TOKENS_MAX};
 use super::written::{LIFETIME_MIN, number};
 
 /// A store may round a lifetime, or its deadline, by this many seconds.
-const ROUNDING_SECONDS: f64 = 1.0;
+pub(super) const ROUNDING_SECONDS: f64 = 1.0;
 /// Each unit of time has this many of the next smaller one.
 const UNIT_FACTOR: f64 = 1000.0;
 
 /// A field that has only ever fallen on reference instances, from numbers that clients wrote.
+#[derive(Clone)]
 pub(super) struct Lifetime {
     pub path: String,
     /// The most that it has fallen between two dumps, which is at least what a second takes.
@@ -62,7 +63,7 @@ fn small_distance([one, other]: [f64; 2]) -> f64 {
     if 2.0 * one.min(other) >= one.max(other) { (one - other).abs() } else { 0.0 }
 }
 
-fn seconds_between(earlier_ns: Option<i64>, later_ns: Option<i64>) -> Option<f64> {
+pub(super) fn seconds_between(earlier_ns: Option<i64>, later_ns: Option<i64>) -> Option<f64> {
     Some(later_ns?.saturating_sub(earlier_ns?) as f64 / 1e9)
 }
 

@@ -12,6 +12,8 @@ pub const ADMIN: &str = "admin";
 pub const GRAMMAR: &str = "grammar";
 /// The field of that event which is true if the reference instances are of another build.
 pub const OTHER_BUILD: &str = "other-build";
+/// The field of that event which is true if the wall clocks are not held.
+pub const RUNNING_CLOCKS: &str = "running-clocks";
 pub const CLOCK_STEP: &str = "clock-step";
 pub const REFERENCE: &str = "reference";
 /// The only field of the response to a refused request.

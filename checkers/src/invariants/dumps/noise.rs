@@ -95,6 +95,24 @@ impl<'a> Noise<'a> {
                 all.push(lifetime);
             }
         }
+        // An operation may show the same field, but is never repeated. A whole body has no name.
+        let of_reads = self.ignored.lifetimes.values().flatten();
+        let named = of_reads
+            .filter(|own| names_lifetime(&own.path) || own.path.matches('/').count() > 1)
+            .map(|own| (own.path.clone(), own.clone()));
+        let named = BTreeMap::from_iter(named);
+        let groups = self.recorded.groups.values().filter(|_| !named.is_empty());
+        let operations = groups.flat_map(|group| &group.operations);
+        for name in BTreeSet::from_iter(operations.map(|operation| &*operation.name)) {
+            for (path, lifetime) in &named {
+                if self.fields(name).get(path).is_some() {
+                    self.parts(name, path);
+                    (self.ignored).learn(name, path.clone(), Kind::Value, Scope::Instances);
+                    let all = self.ignored.lifetimes.entry(name).or_default();
+                    all.push(lifetime.clone());
+                }
+            }
+        }
     }
 
     /// A value such as a boot id differs between instances, and so changes with each restart. A

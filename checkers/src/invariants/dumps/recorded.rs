@@ -10,7 +10,8 @@ use serde_json::Value as Json;
 use super::ignored::Ignore;
 use super::instance::{Instance, Position};
 use super::names::{
-    ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, OTHER_BUILD, REFERENCE, RETRY, SENT, first_words,
+    ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, OTHER_BUILD, REFERENCE, RETRY, RUNNING_CLOCKS, SENT,
+    first_words,
 };
 use super::responses::{Reads, Responses, has_refusal, is_refusal};
 use super::start::Starts;
@@ -106,7 +107,8 @@ pub(super) struct Recorded {
     pub events: Vec<(u64, String)>,
     pub last_fault_end: Option<u64>,
     pub has_crash_states: bool,
-    has_clock_faults: bool,
+    pub has_clock_faults: bool,
+    pub has_running_clocks: bool,
     /// The reference instances are of another build than the store.
     pub has_other_build: bool,
     pub unreadable: Option<String>,
@@ -328,7 +330,8 @@ impl Recorded {
                 true
             }
             GRAMMAR => {
-                self.has_other_build = op.value.get(OTHER_BUILD) == Some(&Value::Bool(true));
+                [self.has_other_build, self.has_running_clocks] = [OTHER_BUILD, RUNNING_CLOCKS]
+                    .map(|name| op.value.get(name) == Some(&Value::Bool(true)));
                 let planned = op
                     .value
                     .get("operations")

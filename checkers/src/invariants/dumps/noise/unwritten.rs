@@ -20,6 +20,8 @@ use crate::dumps::written::{number, text_of};
 
 /// A field is no id if this many groups have the value of another.
 const REPEATS_MIN: usize = 3;
+/// The length of the seconds since 1970.
+const TIME_BYTES_MIN: usize = 10;
 
 /// A field in the responses to the requests of one name.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -58,14 +60,16 @@ impl<'a> Place<'a> {
         maps.map(|(_, map)| map.get(&self.name)).collect()
     }
 
-    fn on_first_instance<'v>(&self, group: &'v Group) -> Vec<Option<&'v Json>> {
+    /// Its values there, also in the responses to other requests if `is_any`.
+    fn on_first_instance<'v>(&self, group: &'v Group, is_any: bool) -> Vec<Option<&'v Json>> {
         let Some(instance) = group.instances.first() else {
             return Vec::new();
         };
         let answered = group.operations.iter().zip(&instance.responses);
-        let named = answered.filter(|(operation, _)| operation.name == self.request);
-        let dumps = instance.dumps.iter();
-        let read = dumps.filter_map(|(_, reads)| response_to(reads, self.request));
+        let named = answered.filter(|(operation, _)| is_any || operation.name == self.request);
+        let reads = instance.dumps.iter().flat_map(|(_, reads)| reads);
+        let read = reads.filter(|(read, _)| is_any || **read == *self.request);
+        let read = read.map(|(_, response)| &**response);
         self.values(named.map(|(_, response)| &**response).chain(read))
     }
 
@@ -117,12 +121,19 @@ impl<'a> Noise<'a> {
     }
 
     fn is_unwritten(&self, place: &Place<'a>, mismatches: &[&Mismatch<'a>]) -> bool {
-        let groups = self.recorded.groups.values();
-        let mut of_groups = Vec::from_iter(groups.map(|group| place.on_first_instance(group)));
-        of_groups.retain(|values| !values.is_empty());
-        if of_groups.len() < CONSTANT_SAMPLES_MIN {
+        let of_groups = |is_any: bool| {
+            let groups = self.recorded.groups.values();
+            let all = groups.map(|group| place.on_first_instance(group, is_any));
+            let mut all = Vec::from_iter(all);
+            // Not every other request has the field.
+            all.iter_mut()
+                .for_each(|values| values.retain(|value| !is_any || value.is_some()));
+            all.retain(|values| !values.is_empty());
+            Some(all).filter(|all| all.len() >= CONSTANT_SAMPLES_MIN)
+        };
+        let Some(of_groups) = of_groups(false).or_else(|| of_groups(true)) else {
             return false;
-        }
+        };
         let usual = of_groups[0][0];
         if of_groups.iter().flatten().any(|value| *value != usual) {
             let path = &mismatches[0].difference.path;
@@ -134,11 +145,16 @@ impl<'a> Noise<'a> {
         let mut groups = self.recorded.groups.values();
         let is_always_sent = usual.is_some_and(|value| {
             let mut having = groups.clone();
-            having.all(|own| own.has_written(value) || place.on_first_instance(own).is_empty())
+            having
+                .all(|own| own.has_written(value) || place.on_first_instance(own, false).is_empty())
         });
-        // Another build may show a bug that the store has in every response.
+        // A fast instance may give all groups one time, and another build may show a bug that the
+        // store has in every response.
+        let may_be_time = usual
+            .and_then(text_of)
+            .is_some_and(|text| text.len() >= TIME_BYTES_MIN);
         !is_always_sent
-            && (!self.recorded.has_other_build
+            && (!may_be_time && !self.recorded.has_other_build
                 || groups.any(|group| place.in_store(group).contains(&usual)))
     }
 }
