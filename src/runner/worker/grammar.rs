@@ -45,7 +45,8 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
     if !context.plan.setting.references.is_empty() {
         event[dumps::OTHER_BUILD] = true.into();
     }
-    if !groups.is_clock_held() {
+    // Otherwise the rules with short lifetimes are left out.
+    if !groups.is_clock_held() && groups.generator.grammar.needs_clock.is_empty() {
         event[dumps::RUNNING_CLOCKS] = true.into();
     }
     context.recorder.events().write(dumps::GRAMMAR, &event);

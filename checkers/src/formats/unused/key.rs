@@ -195,7 +195,7 @@ impl Requests {
                     || are_keys && !has_key
                     || (are_keys || self.is_scope) && are_shared)
                 && !self.has_sentences
-                && (are_keys || !self.has_phases() && !(has_key && self.has_settings()))
+                && (are_keys || !(self.has_phases() || has_key && self.has_settings()))
                 && (are_keys || !self.is_place)
                 && !file.has_keys_in_values;
             [

@@ -12,7 +12,7 @@ pub const ADMIN: &str = "admin";
 pub const GRAMMAR: &str = "grammar";
 /// The field of that event which is true if the reference instances are of another build.
 pub const OTHER_BUILD: &str = "other-build";
-/// The field of that event which is true if the wall clocks are not held.
+/// The field of that event which is true if a short lifetime could run out in real time.
 pub const RUNNING_CLOCKS: &str = "running-clocks";
 pub const CLOCK_STEP: &str = "clock-step";
 pub const REFERENCE: &str = "reference";

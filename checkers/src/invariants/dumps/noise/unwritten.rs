@@ -143,7 +143,9 @@ impl<'a> Noise<'a> {
                 && (mismatches.iter()).any(|own| is_drawn(own.difference.sides, &of_groups));
         }
         let mut groups = self.recorded.groups.values();
-        let is_always_sent = usual.is_some_and(|value| {
+        // A single digit is in many requests by chance.
+        let distinctive = usual.filter(|value| text_of(value).is_some_and(|text| text.len() > 1));
+        let is_always_sent = distinctive.is_some_and(|value| {
             let mut having = groups.clone();
             having
                 .all(|own| own.has_written(value) || place.on_first_instance(own, false).is_empty())
