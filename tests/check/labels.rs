@@ -128,6 +128,12 @@ fn an_abort_in_any_spelling_decides_no_verdict() {
 }
 
 #[test]
+fn a_latency_of_0_is_no_abort() {
+    let marks = [3, 0].map(|latency| json!({ "commit_latency_ms": latency }));
+    expect(&[], &with_aborts(&marks, true), 0, "valid");
+}
+
+#[test]
 fn a_tenant_a_prefix_or_a_flag_may_be_a_part_of_the_key() {
     // Two objects get a write each, and are then read in a changing order.
     let history = |name: &str, parts: &[Value; 2], leaks: bool| {

@@ -216,8 +216,11 @@ impl Unused {
         let cleared = (field.answers).with_successes(&self.effects.of_successes(number));
         let for_valid = if field.requests.has_phases() { &cleared } else { &field.answers };
         let mut readings = Vec::from_iter(of(&cleared, false).chain(of(for_valid, true)));
+        // A latency may be 0 too.
+        let is_circumstance = field.is_incidental && !lexicon::is_clock(&field.path);
         let names_commit = lexicon::plain(&field.path).contains("commit");
         if readings.is_empty()
+            && !is_circumstance
             && (self.effects.has_less_without(number)).is_some_and(|is_so| is_so || names_commit)
         {
             readings.extend(field.answers.as_mark_of_success(&field.path));

@@ -330,16 +330,12 @@ impl Answers {
             if (is_code(&only.value) || self.has_unstated_outcomes && is_small(&only.value))
                 && 2 * only.count >= self.counts.iter().sum()
                 && self.words.len() <= STATUSES_MAX);
+        let has_sql_states = (successes.iter()).any(|own| own.value.as_name() == Some(SQL_SUCCESS));
         let is_suspect = |word: &Word| {
             let is_apart = word.functions & succeeding != 0;
             let is_rare = word.count <= CHANCE_MAX && (lacking != 0 || !successes.is_empty());
             match &word.value {
-                _ if successes
-                    .iter()
-                    .any(|own| own.value.as_name() == Some(SQL_SUCCESS)) =>
-                {
-                    true
-                }
+                _ if has_sql_states => true,
                 Value::Int(_) => has_codes || self.has_bits() && is_apart,
                 Value::Bool(is_so) => is_apart || is_rare && (*is_so || !successes.is_empty()),
                 value => is_words(value) && (is_apart || is_rare),

@@ -18,6 +18,8 @@ const CHANCE_MAX: usize = 4;
 const REPEATS_ONE_IN: usize = 4;
 /// So many reads with data outweigh the name of a field, if each agrees with it as the key.
 const READS_AGAINST_NAME_MIN: usize = 8;
+/// The same for a flag, in calls of any kind.
+const CALLS_FOR_FLAG_MIN: usize = 16;
 /// The phase of a test lasts for at least this many calls of each client.
 const PHASE_CALLS_MIN: usize = 8;
 /// So many calls show that a word only follows from their function.
@@ -181,10 +183,9 @@ impl Requests {
         let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys || self.has_flags {
             let is_switched =
                 self.changes * REPEATS_ONE_IN >= calls && self.repeats * REPEATS_ONE_IN >= calls;
-            [
-                is_switched && file.reads_with_data >= READS_AGAINST_NAME_MIN,
-                false,
-            ]
+            let has_evidence = file.reads_with_data >= READS_AGAINST_NAME_MIN
+                || self.has_flags && calls >= CALLS_FOR_FLAG_MIN;
+            [is_switched && has_evidence, false]
         } else {
             let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
                 && !(has_key && self.has_other_than_words)
