@@ -164,6 +164,19 @@ fn a_call_may_have_only_its_end_and_its_duration() {
     let map = "end=ts_ms,duration=elapsed_ms";
     expect(&["--format", "csv"], history, 254, map);
     expect(&["--format", "csv", "--map", map], history, 0, "valid");
+    let named = history.replace("ts_ms", "end_ms");
+    expect(
+        &["--format", "csv"],
+        &named,
+        254,
+        "end=end_ms,duration=elapsed_ms",
+    );
+    expect(
+        &["--format", "csv", "--map", "duration=elapsed_ms"],
+        &named,
+        0,
+        "valid",
+    );
     let later = history.replace("40,20", "40,5");
     expect(&["--format", "csv", "--map", map], &later, 1, "Stale read");
 }

@@ -246,7 +246,7 @@ impl Roles {
             return self.fill(table, Role::Time, by(Role::Time));
         }
         self.fill(table, Role::Start, by(Role::Start));
-        if !self.has(Role::Duration) {
+        if !self.has(Role::Duration) || !self.has(Role::Start) {
             self.fill(table, Role::End, by(Role::End));
         }
         if self.has(Role::End) {
@@ -440,7 +440,12 @@ impl Roles {
 
     /// A log may have the time at which it wrote a call down, and how long that call took.
     fn ends_with_durations(&self, table: &Table) -> Vec<Map> {
-        let times = self.left(table).into_iter().map(|(_, column)| column);
+        let end = self.one(Role::End).map(|at| &table.columns[at]);
+        let times = self
+            .left(table)
+            .into_iter()
+            .map(|(_, column)| column)
+            .chain(end);
         let (lengths, ends): (Vec<_>, Vec<_>) = times
             .filter(|column| column.holds_times())
             .partition(|column| Role::Duration.fits(&column.name));
