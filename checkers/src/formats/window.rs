@@ -78,8 +78,12 @@ impl Window {
         self.ending
     }
 
+    /// Also consumes the rest of a character, since a parser may give up after its first byte.
     pub fn consume(&mut self, bytes: usize) {
         self.start += bytes;
+        while self.start < self.text.len() && !self.text.is_char_boundary(self.start) {
+            self.start += 1;
+        }
     }
 
     pub fn skip_blanks(&mut self) {

@@ -338,6 +338,12 @@ fn syntax_bytes() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(prop_oneof![4 => syntax, 1 => any::<u8>()], 0..80)
 }
 
+#[test]
+fn an_error_within_a_character_is_no_panic() {
+    read_in_every_way(b"{\n\xc2");
+    read_in_every_way("{\né".as_bytes());
+}
+
 proptest! {
     #[test]
     fn random_bytes_never_panic(bytes in syntax_bytes()) {
