@@ -155,7 +155,40 @@ fn a_tenant_a_prefix_or_a_flag_may_be_a_part_of_the_key() {
         }
     }
     let flags = [false, true].map(Value::from);
-    expect(&[], &history("zq", &flags, false), 2, "key=key,key=zq");
+    for name in ["zq", "is_meta"] {
+        let option = format!("key=key,key={name}");
+        for leaks in [false, true] {
+            let whole = history(name, &flags, leaks);
+            expect(&[], &whole, 2, &option);
+            let short = String::from_iter(whole.split_inclusive('\n').take(4));
+            expect(&[], &short, 2, &option);
+        }
+    }
+}
+
+#[test]
+fn a_flag_about_the_circumstances_of_a_call_is_no_key() {
+    type Flag = fn(usize) -> Option<bool>;
+    let flags: [(&str, Flag); 5] = [
+        ("is_leader", |number| Some(number % 3 == 0)),
+        ("cached", |number| Some(number % 3 == 0)),
+        // These are for reads only, and for a phase.
+        ("zq", |number| Some(number % 6 == 1)),
+        ("zq", |number| (number % 2 == 1).then_some(number % 3 == 0)),
+        ("zq", |number| Some(number < 31)),
+    ];
+    for (name, flag) in flags {
+        let call = |number: usize| {
+            let (f, field) = [("put", "value"), ("get", "result")][number % 2];
+            json!({ "op": f, "key": "k", field: number / 2 + 1, name: flag(number) })
+        };
+        expect(
+            &[],
+            &in_turn(&Vec::from_iter((0..60).map(call))),
+            0,
+            "valid",
+        );
+    }
 }
 
 #[test]

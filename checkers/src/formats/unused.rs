@@ -214,8 +214,7 @@ impl Unused {
                 .filter(move |own| own.is_stricter == is_stricter)
         };
         let cleared = (field.answers).with_successes(&self.effects.of_successes(number));
-        let for_valid = if field.requests.has_phases() { &cleared } else { &field.answers };
-        let mut readings = Vec::from_iter(of(&cleared, false).chain(of(for_valid, true)));
+        let mut readings = Vec::from_iter(of(&cleared, false).chain(of(&field.answers, true)));
         // A latency may be 0 too.
         let is_circumstance = field.is_incidental && !lexicon::is_clock(&field.path);
         let names_commit = lexicon::plain(&field.path).contains("commit");

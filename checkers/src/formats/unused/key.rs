@@ -31,6 +31,8 @@ pub(super) struct Requests {
     /// Whether a name that is usually incidental may name the object, as an array's index or a
     /// shard's region does.
     is_place: bool,
+    /// The same for a flag such as `is_meta`.
+    is_kind: bool,
     /// Whether its name says that it holds keys, as a tenant does.
     is_scope: bool,
     /// Whether its name says that it is something else than a key.
@@ -50,9 +52,10 @@ pub(super) struct Requests {
     /// Whether the field had a value that no key has.
     is_ruled_out: bool,
     has_other_than_keys: bool,
-    /// The first value of each function, and whether one has had another too.
-    of_functions: FxHashMap<u64, u64>,
-    varies_within_function: bool,
+    /// The value of each function, until it has had another too.
+    of_functions: FxHashMap<u64, Option<u64>>,
+    /// The number of functions with several values, up to 2.
+    varied_functions: usize,
     has_other_than_nodes: bool,
     has_other_than_words: bool,
     has_sentences: bool,
@@ -85,12 +88,14 @@ impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
         const PLACES: &str = "index idx i addr address line region zone";
         const SCOPES: &str = "tenant namespace ns account acct bucket table collection";
-        let is_place = PLACES.split(' ').any(|place| place == lexicon::plain(name));
+        let names_place = |word: &str| PLACES.split(' ').any(|place| place == word);
+        let is_place = names_place(&lexicon::plain(name));
         // `served_by` names whoever has answered.
         let words = lexicon::words(name);
         let is_agent = matches!(words.as_slice(), [.., _, last] if last == "by");
         Requests {
             is_place,
+            is_kind: (words.last()).is_some_and(|last| last == "meta" || names_place(last)),
             is_scope: SCOPES
                 .split(' ')
                 .any(|scope| words.iter().any(|word| word == scope)),
@@ -126,9 +131,9 @@ impl Requests {
         }
         self.count += 1;
         let function = FxBuildHasher.hash_one(event.f);
-        if !self.varies_within_function {
-            let first = self.of_functions.entry(function);
-            self.varies_within_function = *first.or_insert(digest) != digest;
+        if self.varied_functions < 2 {
+            let only = self.of_functions.entry(function).or_insert(Some(digest));
+            self.varied_functions += usize::from(only.take_if(|own| *own != digest).is_some());
         }
         if let Some((client, first_function)) = self.values.get(&digest) {
             self.repeats += 1;
@@ -139,7 +144,7 @@ impl Requests {
             self.has_sentences |= is_sentence(value);
             self.has_other_than_keys =
                 self.has_other_than_keys || !value.as_name().is_some_and(names_key);
-            self.has_other_than_words |= !is_words(value);
+            self.has_other_than_words |= !is_words(value) && flag.is_none();
             self.has_other_than_nodes =
                 self.has_other_than_nodes || !names_node(value) && value.as_name() != Some("");
         }
@@ -151,7 +156,7 @@ impl Requests {
     }
 
     /// Whether each client passes through its words once, as through the phases of a test.
-    pub fn has_phases(&self) -> bool {
+    fn has_phases(&self) -> bool {
         let changes_max = self.last.len() * self.values.len().saturating_sub(1);
         !self.has_other_than_words
             && (1..=changes_max).contains(&self.changes)
@@ -161,7 +166,7 @@ impl Requests {
     /// Whether each function has a word of its own.
     fn has_settings(&self) -> bool {
         !self.has_other_than_words
-            && !self.varies_within_function
+            && self.varied_functions == 0
             && self.count >= CALLS_FOR_FUNCTION_MIN
     }
 
@@ -172,15 +177,23 @@ impl Requests {
     /// if the calls have another key.
     ///
     /// A name such as `node` keeps its meaning, unless the values are spelled like keys. Other
-    /// values under it, and flags, can only lift a violation, if clients switch between them all
-    /// the time.
+    /// values under it can only lift a violation, if clients switch between them all the time. The
+    /// same holds for a flag that some calls lack, or that varies in only one function, as that of
+    /// a cache's hit does.
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let calls = file.calls;
         let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
         let are_keys =
-            !self.has_other_than_keys && (self.varies_within_function || calls <= CHANCE_MAX);
+            !self.has_other_than_keys && (self.varied_functions > 0 || calls <= CHANCE_MAX);
         let has_shared_words = self.has_shared_text && !self.has_other_than_words;
-        let [may_excuse, may_accuse] = if self.has_other_meaning && !are_keys || self.has_flags {
+        let is_unlikely = if self.has_flags {
+            self.has_other_meaning && !self.is_kind
+                || self.count < calls
+                || self.varied_functions < 2 && calls > CHANCE_MAX
+        } else {
+            self.has_other_meaning && !are_keys
+        };
+        let [may_excuse, may_accuse] = if is_unlikely {
             let is_switched =
                 self.changes * REPEATS_ONE_IN >= calls && self.repeats * REPEATS_ONE_IN >= calls;
             let has_evidence = file.reads_with_data >= READS_AGAINST_NAME_MIN
@@ -197,7 +210,7 @@ impl Requests {
                     || (are_keys || self.is_scope) && are_shared)
                 && !self.has_sentences
                 && (are_keys || !(self.has_phases() || has_key && self.has_settings()))
-                && (are_keys || !self.is_place)
+                && (are_keys || !self.is_place || self.has_flags)
                 && !file.has_keys_in_values;
             [
                 self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place,
