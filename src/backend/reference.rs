@@ -7,6 +7,7 @@
 mod connection;
 mod replay;
 mod tasks;
+mod unrelated;
 
 use std::fs::{self, File};
 use std::io::Write;

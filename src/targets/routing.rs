@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::dumps;
 use faultbench_workloads::{Call, Failure, Outcome};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -162,7 +163,7 @@ impl Routed {
         self.was_refused = false;
         if matches!(call, Call::Grammar { call } if call.is_local()) {
             return match self.send(self.own, call).await {
-                (_, Reply::Refused(_)) => declined("this node leaves reads to the leader"),
+                (_, Reply::Refused(_)) => declined(dumps::LEFT_TO_LEADER),
                 (outcome, _) => outcome,
             };
         }

@@ -12,6 +12,7 @@ use crate::released::{run_of, version};
 use crate::trials::{Outcome, Skipped, Test, tests};
 
 const KILLS: &str = "--schedule=kill for 20ms every 1s";
+const CACHED: &str = r#""cached": os.lseek(self.log, 0, os.SEEK_CUR) > 0"#;
 const STATES: &str = "--schedule=crash-states=150";
 
 pub const TESTS: &[Test] = tests![
@@ -36,6 +37,7 @@ pub const TESTS: &[Test] = tests![
     a_lifetime_is_compared_without_held_clocks,
     what_depends_on_the_directory_the_process_or_the_reads_is_noise,
     a_flag_that_a_restart_clears_gives_no_verdict,
+    a_run_with_few_groups_is_judged_as_one_with_many,
     data_that_expires_in_the_run_gives_no_verdict,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
@@ -227,17 +229,49 @@ fn what_depends_on_the_directory_the_process_or_the_reads_is_noise() -> Outcome 
     Ok(())
 }
 
+/// The grammar lists another rule under `needs-clock`, and the request has a secret.
 fn data_that_expires_in_the_run_gives_no_verdict() -> Outcome {
     let lab = notes(|text| {
         text.replace("clock-steps-ms", "# clock-steps-ms")
-            .replace("needs-clock", "# needs-clock")
+            .replace(r#"["lifetime"]"#, r#"["tag"]"#)
+            .replace("{key} {lifetime}", "{key} {lifetime}?token=Dummy4711Word")
+            .replace("int(argument)", "int(argument[0])")
     })?;
-    expect(&until_failed(&lab, &[KILLS]), 2, "may have run out");
+    let ended = until_failed(&lab, &[KILLS]);
+    expect(&ended, 2, "?token={secret:token}` may have run out");
+    Ok(())
+}
+
+fn a_run_with_few_groups_is_judged_as_one_with_many() -> Outcome {
+    let few = [
+        "--rate=4",
+        "--concurrency=1",
+        "--schedule=kill at 2s for 20ms",
+        "--seed=1",
+    ];
+    for (field, bug, code, text) in [
+        (CACHED, "none", 2, r#"field = "cached""#),
+        (r#""pid": os.getpid()"#, "none", 0, "pid in `GET"),
+        (
+            r#""locked": note["locked"]"#,
+            "forgets-locks",
+            1,
+            "`locked` in the response",
+        ),
+    ] {
+        let (lab, bug) = (with_fields(field)?, format!("--with=bug={bug}"));
+        let target = fs::read_to_string(lab.path("notes.toml")).unwrap();
+        let locking = target.replace(r#"first = ["{put}"]"#, r#"first = ["{put}", "LOCK {key}"]"#);
+        fs::write(lab.path("notes.toml"), locking).unwrap();
+        let ended = run(&lab, 3, &[&few[..], &[&bug]].concat());
+        expect(&ended, code, text);
+        assert!(ended.results()["report"]["figures"]["groups"].as_u64() < Some(8));
+    }
     Ok(())
 }
 
 fn a_flag_that_a_restart_clears_gives_no_verdict() -> Outcome {
-    let lab = with_fields(r#""cached": os.lseek(self.log, 0, os.SEEK_CUR) > 0"#)?;
+    let lab = with_fields(CACHED)?;
     expect(&until_failed(&lab, &[KILLS]), 2, r#"field = "cached""#);
     Ok(())
 }

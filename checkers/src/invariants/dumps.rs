@@ -51,8 +51,10 @@ use crate::history::CallId;
 use comparison::{Compared, Comparison};
 pub use difference::nodes_agree;
 use doubts::Doubt;
+pub use expiry::given_lifetime;
 pub use ignored::{Ignore, Only};
 pub use instance::{Position, Replay};
+use learned::Ignored;
 use mismatch::Mismatch;
 pub use names::*;
 use noise::Noise;
@@ -85,6 +87,8 @@ pub struct Suspect {
     pub may_be_time: bool,
     /// The difference is in the response to an operation, and in no dump.
     pub is_in_response: bool,
+    /// Too few groups have shown whether the operations decide the field that differs.
+    pub lacks_groups: bool,
 }
 
 fn is_certain(mismatch: &Mismatch<'_>) -> bool {
@@ -135,6 +139,7 @@ impl Dumps {
                 is_in_response: it.operation.is_some(),
                 may_be_chance: it.may_be_chance(),
                 may_be_time: it.may_be_time(),
+                lacks_groups: noise.lacks_groups(it),
             })
             .collect();
         for (group, until) in noise.unclear_groups() {
@@ -148,15 +153,37 @@ impl Dumps {
                     may_be_chance: true,
                     may_be_time: false,
                     is_in_response: false,
+                    lacks_groups: false,
                 });
             }
         }
         suspects
     }
 
+    /// Whether a value was taken for noise, although few groups have shown what it holds.
+    pub fn has_learned_from_few_groups(&self) -> bool {
+        self.0.groups.len() < fields::GROUPS_WANTED && {
+            let learned = Noise::of(&self.0).ignored.entries();
+            learned
+                .iter()
+                .any(|(.., kind)| *kind == ignored::Kind::Value)
+        }
+    }
+
     /// By the index of their completions.
     pub fn refusals(&self) -> &BTreeMap<u64, Refusal> {
         &self.0.refusals
+    }
+
+    /// In a short run, the store and the first instance may show a random bug in the same way.
+    fn about_further_instances(&self, ignored: &Ignored<'_>) -> Option<String> {
+        let mut found = Comparison::of(&self.0, ignored).against_further_instances();
+        expiry::extract_expired(&mut found, &self.0, ignored);
+        ids::extract_freed(&mut found, &self.0);
+        selections::extract(&mut found, &self.0, ignored);
+        let first = found.first()?;
+        let is_comparable = doubts::why_incomparable(&self.0, ignored).is_none();
+        is_comparable.then(|| doubts::about_instances(first))
     }
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>, noise: &Noise<'_>) {
@@ -240,10 +267,13 @@ impl Checker for Dumps {
         }
         let about_field = doubtful
             .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
+        let is_valid = report.validity == Validity::Valid;
+        let about_instances = || is_valid.then(|| self.about_further_instances(&noise.ignored))?;
         let about_unwritten = || doubts::about_unwritten(&noise.ignored);
         if let Some(why) = doubts::about_refusals(&self.0)
             .or(about_field)
             .or_else(about_unwritten)
+            .or_else(about_instances)
         {
             report.doubt(why);
         }
@@ -270,14 +300,8 @@ impl Checker for Dumps {
             "ignored",
             Vec::from_iter(self.0.ignore.iter().map(Ignore::to_string)),
         );
-        let unread = self
-            .0
-            .copies
-            .iter()
-            .filter(|it| !it.1)
-            .map(|it| it.0.clone());
-        let lead = "not compared, because the client could not read their own copies";
-        findings::add_list(&mut report, "unread_nodes", lead, unread.collect());
+        let lead = "not compared in all groups, because the client could not read their own copies";
+        findings::add_list(&mut report, "unread_nodes", lead, self.0.unread_nodes());
         if let Some(problem) = &self.0.unreadable {
             report.withdraw(problem);
         } else if report.validity == Validity::Valid

@@ -49,7 +49,7 @@ pub(super) struct Unanswered {
 }
 
 impl Instance<'_> {
-    fn unrelated_group(&self) -> Group {
+    pub fn unrelated_group(&self) -> Group {
         let next = || {
             Group(
                 LAST_UNRELATED

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, Instance, RETRY_PAUSE, Unanswered};
 use super::tasks::{Refused, TIME_PAUSE, Task};
+use super::unrelated;
 use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{Clocks, Testbed};
 use crate::runner::client::System;
@@ -109,11 +110,11 @@ impl Replaying {
                 until,
             })
         });
-        let mut groups = Vec::from_iter(groups);
+        let (mut groups, mut drawn) = (Vec::from_iter(groups), Vec::new());
         let problem = tokio::select! {
             biased;
             () = stop.requested() => return Ok((Vec::new(), None)),
-            problem = self.start_and_replay(&mut groups) => problem?,
+            problem = self.start_and_replay(&mut groups, &mut drawn) => problem?,
             never = self.renew_clocks() => match never {},
         };
         let mut sent = BTreeSet::new();
@@ -122,7 +123,8 @@ impl Replaying {
             sent.append(&mut group.reads);
             group.replay
         };
-        Ok((groups.into_iter().map(finished).collect(), problem))
+        let replays = groups.into_iter().map(finished).chain(drawn);
+        Ok((replays.collect(), problem))
     }
 
     fn servers(&self) -> usize {
@@ -136,7 +138,11 @@ impl Replaying {
         }
     }
 
-    async fn start_and_replay(&self, groups: &mut [OnGroup<'_>]) -> Result<Option<String>, String> {
+    async fn start_and_replay(
+        &self,
+        groups: &mut [OnGroup<'_>],
+        drawn: &mut Vec<Replay>,
+    ) -> Result<Option<String>, String> {
         self.cluster.bring_up(self.within).await?;
         let node = NodeId(if self.task.uses_all_nodes { self.servers() - 1 } else { 0 });
         let instance = Instance {
@@ -165,6 +171,11 @@ impl Replaying {
                     "the reference instance did not answer `{f}`: {why}"
                 )));
             }
+        }
+        if self.task.draws_groups {
+            let originals = Vec::from_iter(groups.iter().map(|group| group.made));
+            let connections = Vec::from_iter(callers.into_iter().map(|caller| caller.connection));
+            *drawn = unrelated::send(&instance, connections, &originals).await;
         }
         Ok(None)
     }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use faultbench_checkers::dumps::{Dumps, INSTANCES_MIN, Position, Suspect};
+use faultbench_checkers::dumps::{self, Dumps, INSTANCES_MIN, Position, Suspect};
 use faultbench_workloads::grammar::{Group, Operation};
 
 use crate::plan::Setting;
@@ -43,6 +43,8 @@ pub(super) struct Task {
     /// If set, each group's last dump is repeated after operations on another group and this pause.
     pub pause_before_repeat: Option<Duration>,
     pub has_lifetimes: bool,
+    /// The instance also gets [new groups](super::unrelated) from the grammar.
+    pub draws_groups: bool,
     /// The instance has the run's size. The operations go to its last node, and the others repeat
     /// each group's last dump.
     pub uses_all_nodes: bool,
@@ -69,6 +71,7 @@ pub(super) struct Tasks<'a> {
     given: usize,
     has_tried_refusals: bool,
     has_tried_lifetimes: bool,
+    has_drawn_groups: bool,
     learning_since: Option<Instant>,
     tried_on_all_nodes: BTreeSet<(String, Position)>,
 }
@@ -99,6 +102,7 @@ impl<'a> Tasks<'a> {
             given: 0,
             has_tried_refusals: false,
             has_tried_lifetimes: false,
+            has_drawn_groups: false,
             learning_since: None,
             tried_on_all_nodes: BTreeSet::new(),
         }
@@ -115,10 +119,11 @@ impl<'a> Tasks<'a> {
             let task = self
                 .of_refusals(checker)
                 .unwrap_or_else(|| self.of_suspects(suspects.clone()));
-            let is_last = task.groups.is_empty() || number + 1 == INSTANCES_MAX;
-            is_last
-                .then(|| self.of_lifetimes(&suspects))
+            let is_among_last = |count| task.groups.is_empty() || number + count >= INSTANCES_MAX;
+            is_among_last(2)
+                .then(|| self.of_few_groups(checker, &suspects))
                 .flatten()
+                .or_else(|| is_among_last(1).then(|| self.of_lifetimes(&suspects))?)
                 .unwrap_or(task)
         };
         self.given += 1;
@@ -180,6 +185,27 @@ impl<'a> Tasks<'a> {
         Some(task).filter(|task| !task.groups.is_empty())
     }
 
+    /// Shows what a field that differs holds, if the run has too few groups for that. A shrunk plan
+    /// has kept enough of them to show its own bug.
+    fn of_few_groups(&mut self, checker: &Dumps, suspects: &[Suspect]) -> Option<Task> {
+        if self.is_known || self.has_drawn_groups {
+            return None;
+        }
+        let mut lacking = suspects.to_vec();
+        lacking.retain(|suspect| suspect.lacks_groups);
+        let mut groups = groups_of(&lacking);
+        let is_shrunk = self.setting.origin.is_some();
+        if suspects.is_empty() && !is_shrunk && checker.has_learned_from_few_groups() {
+            groups.extend(self.made.groups.keys().map(|group| (*group, None)));
+        }
+        self.has_drawn_groups = !groups.is_empty();
+        self.has_drawn_groups.then(|| Task {
+            groups,
+            draws_groups: true,
+            ..Task::default()
+        })
+    }
+
     /// Shows whether data expires although the wall clock stands still.
     fn of_lifetimes(&mut self, suspects: &[Suspect]) -> Option<Task> {
         let is_settled = self.is_known || self.setting.origin.is_some();
@@ -194,7 +220,7 @@ impl<'a> Tasks<'a> {
                 .get(group)
                 .into_iter()
                 .flat_map(|made| &made.answered);
-            answered.any(|(_, operation)| operation.needs_clock)
+            answered.any(|(_, own)| own.needs_clock || dumps::given_lifetime(&own.text).is_some())
         });
         let held_ns = &self.made.held_ns;
         let stepped = Duration::from_nanos(held_ns.last()?.abs_diff(held_ns[0]));

@@ -45,8 +45,7 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
     if !context.plan.setting.references.is_empty() {
         event[dumps::OTHER_BUILD] = true.into();
     }
-    // Otherwise the rules with short lifetimes are left out.
-    if !groups.is_clock_held() && groups.generator.grammar.needs_clock.is_empty() {
+    if !groups.is_clock_held() {
         event[dumps::RUNNING_CLOCKS] = true.into();
     }
     context.recorder.events().write(dumps::GRAMMAR, &event);

@@ -115,6 +115,9 @@ impl Description {
 
 #[cfg(test)]
 mod tests {
+    use faultbench_checkers::dumps::given_lifetime;
+    use faultbench_workloads::grammar::Group;
+
     use super::*;
 
     fn including(client: &str, name: &str) -> Result<Description, String> {
@@ -163,6 +166,25 @@ mod tests {
             let error =
                 Description::parse(&format!("{start}{fields}"), "t", ".".into()).unwrap_err();
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    /// Such a lifetime would turn each finding in its group into a doubt.
+    #[test]
+    fn a_built_in_grammar_gives_short_lifetimes_only_with_held_clocks() {
+        for (name, _) in GRAMMARS {
+            let file = including("etcd", name).unwrap();
+            let grammar = file.workload["mine"].grammar.as_ref().unwrap();
+            let generator = Generator::of(grammar, None).unwrap();
+            let all = (1..200).flat_map(|group| generator.operations(Group(group), 50));
+            let is_short =
+                |text: &String| given_lifetime(text).is_some_and(|seconds| seconds < 1e5);
+            let short = Vec::from_iter(all.map(|operation| operation.text).filter(is_short));
+            assert!(
+                short.is_empty(),
+                "{name}: {:?}",
+                short.iter().min_by_key(|text| text.len())
+            );
         }
     }
 }

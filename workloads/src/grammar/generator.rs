@@ -206,27 +206,28 @@ impl Generator {
         })
     }
 
-    /// A new group's first operations, `count` more, and its dump, all ready to be sent.
-    fn short_group(&self, group: Group, count: usize) -> Vec<Call> {
-        let remembered = self.remembered();
+    /// A new group's first operations, and `count` more. None of them needs a held clock.
+    #[doc(hidden)]
+    pub fn operations(&self, group: Group, count: usize) -> Vec<Operation> {
         with_all_rules(&mut seeded_by(group), |random| {
-            let rules = self
-                .first
-                .iter()
-                .copied()
-                .chain(std::iter::repeat_n(self.ops, count));
+            let first = self.first.iter().copied();
+            let rules = first.chain(std::iter::repeat_n(self.ops, count));
             let drawn = rules.filter_map(|rule| self.operation(rule, group, random));
-            let sent = drawn
-                .filter(|it| !it.needs_clock)
-                .filter_map(|it| remembered.fill(&it));
-            let dump = GrammarCall::Dump(self.dump(group, &remembered));
-            // Nothing would give the store its time before this dump.
-            let dump = Some(dump).filter(|_| self.settle().is_zero() || group.0 < GROUPS_MAX);
-            sent.map(GrammarCall::Op)
-                .chain(dump)
-                .map(Call::from)
-                .collect()
+            drawn.filter(|operation| !operation.needs_clock).collect()
         })
+    }
+
+    /// Those operations and the group's dump, all ready to be sent.
+    fn short_group(&self, group: Group, count: usize) -> Vec<Call> {
+        let (remembered, drawn) = (self.remembered(), self.operations(group, count));
+        let sent = drawn.iter().filter_map(|own| remembered.fill(own));
+        let dump = GrammarCall::Dump(self.dump(group, &remembered));
+        // Nothing would give the store its time before this dump.
+        let dump = Some(dump).filter(|_| self.settle().is_zero() || group.0 < GROUPS_MAX);
+        sent.map(GrammarCall::Op)
+            .chain(dump)
+            .map(Call::from)
+            .collect()
     }
 }
 

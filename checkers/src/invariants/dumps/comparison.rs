@@ -57,7 +57,7 @@ impl<'a, 'i> Comparison<'a, 'i> {
             let found = [
                 self.against_itself(group),
                 self.after_either_outcome(group),
-                self.against_reference(group),
+                (group.instances.first()).and_then(|first| self.against_reference(group, first)),
             ];
             all.extend(
                 found
@@ -132,8 +132,24 @@ impl<'a, 'i> Comparison<'a, 'i> {
         None
     }
 
-    fn against_reference(&mut self, group: &'a Group) -> Option<Mismatch<'a>> {
-        let instance = group.instances.first()?;
+    /// The differences from the instances after the first. All noise was learned from these, so
+    /// what is left is in written data.
+    pub fn against_further_instances(&mut self) -> Vec<Mismatch<'a>> {
+        let mut all = Vec::new();
+        for group in self.recorded.groups.values() {
+            for instance in group.instances.iter().skip(1) {
+                let found = self.against_reference(group, instance);
+                all.extend(found.filter(|mismatch| mismatch.difference.kind != Kind::Order));
+            }
+        }
+        all
+    }
+
+    fn against_reference(
+        &mut self,
+        group: &'a Group,
+        instance: &'a Instance,
+    ) -> Option<Mismatch<'a>> {
         let at = instance.responses.len();
         if let Some(operation) = group.unknown()
             && instance.unanswered.is_some()

@@ -6,6 +6,7 @@ use super::findings::excerpt;
 use super::ids;
 use super::ignored::{Ignore, Kind, Only, Scope};
 use super::learned::Ignored;
+use super::mismatch::Mismatch;
 use super::recorded::{Group, Recorded};
 
 /// Why a correct store may differ from itself, so that no difference counts.
@@ -88,6 +89,16 @@ pub(super) fn about_expiry(request: &str) -> String {
         "a group differs, but the lifetime from `{}` may have run out. Give lifetimes that outlast \
          the run, or list the rules with short ones under `needs-clock`",
         excerpt(request, 0)
+    )
+}
+
+pub(super) fn about_instances(mismatch: &Mismatch<'_>) -> String {
+    format!(
+        "two reference instances got the same operations on group {} and no faults, but showed \
+         different written data in the response to `{}`. Look for a bug there; a longer run is \
+         likely to show it",
+        mismatch.group.name,
+        excerpt(&mismatch.sent(), 0)
     )
 }
 

@@ -3,7 +3,7 @@
 use super::difference::Difference;
 use super::ignored::Kind;
 use super::learned::Ignored;
-use super::lifetimes::{ROUNDING_SECONDS, seconds_between};
+use super::lifetimes::{ROUNDING_SECONDS, names_lifetime, seconds_between};
 use super::mismatch::Mismatch;
 use super::names::NO_RESPONSE;
 use super::recorded::{Group, Recorded};
@@ -11,25 +11,52 @@ use super::texts;
 
 /// A reference instance may pause so long between a group's operations and its dumps.
 const INSTANCE_SECONDS: f64 = 5.0;
+/// A longer word is a value, whose random letters may have a name in them.
+const NAME_BYTES_MAX: usize = 24;
 /// A clock fault moves a clock by up to a day.
 const JUMP_SECONDS_MAX: f64 = 86_400.0;
 
-/// The shortest lifetime that a request gives after a word such as `ttl`, in seconds.
-fn given_seconds(request: &str) -> Option<f64> {
-    let text = request.to_lowercase();
-    let tokens = Vec::from_iter(texts::tokens(&text));
-    let is_name = |token: &str| {
-        token.starts_with("ttl") || token.contains("expir") || ["ex", "px"].contains(&token)
-    };
+/// The shortest lifetime that an operation gives after a word such as `ttl`, in seconds.
+pub fn given_lifetime(operation: &str) -> Option<f64> {
+    let requests = operation.lines().filter_map(in_request);
+    requests.min_by(f64::total_cmp)
+}
+
+/// Whether the token is, or ends, a text in JSON that names no field. Random letters may spell a
+/// name there, while a command is in capitals.
+fn is_in_value(request: &str, token: &str) -> bool {
+    let end = token.as_ptr().addr() - request.as_ptr().addr() + token.len();
+    let rest = request[end..].strip_prefix('"');
+    rest.is_some_and(|rest| !rest.trim_start().starts_with(':'))
+        && token.contains(char::is_lowercase)
+}
+
+fn in_request(request: &str) -> Option<f64> {
+    let tokens = Vec::from_iter(texts::tokens(request));
+    let words = Vec::from_iter(tokens.iter().map(|token| token.to_lowercase()));
+    let count = |word: &String| word.trim_end_matches(['m', 's']).parse::<f64>().ok();
     let given = |at: usize| {
-        let mut rest = tokens[at..].iter();
-        let mut units = rest.clone().take(2);
-        let is_ms = units.any(|token| token.ends_with("ms") || ["px", "pexpire"].contains(token));
-        let count: f64 = rest.find_map(|token| token.trim_end_matches(['m', 's']).parse().ok())?;
+        let (name, rest) = (&*words[at], &words[at + 1..]);
+        let is_beside_number = rest.first().and_then(count).is_some();
+        let is_name = match name {
+            "age" => words[..at].last().is_some_and(|word| word == "max"),
+            "maxage" | "setex" | "psetex" => true,
+            "ex" | "px" => is_beside_number,
+            // These leave a lifetime as it is, or take or read a deadline.
+            "keepttl" | "absttl" => false,
+            _ if name.ends_with("at") || name.ends_with("expiretime") && !is_beside_number => false,
+            _ => name.len() <= NAME_BYTES_MAX && names_lifetime(name),
+        };
+        if !is_name || is_in_value(request, tokens[at]) {
+            return None;
+        }
+        let is_ms = ["px", "psetex"].contains(&name)
+            || name.ends_with("pexpire")
+            || words[at..].iter().take(2).any(|unit| unit.ends_with("ms"));
+        let count = rest.iter().find_map(count)?;
         (count > 0.0).then_some(if is_ms { count / 1000.0 } else { count })
     };
-    let names = (0..tokens.len()).filter(|at| is_name(tokens[*at]));
-    names.filter_map(given).min_by(f64::total_cmp)
+    (0..words.len()).filter_map(given).min_by(f64::total_cmp)
 }
 
 /// A request of the group whose lifetime may have run out, in the run or on a reference instance.
@@ -38,7 +65,7 @@ fn run_out<'a>(group: &'a Group, recorded: &Recorded) -> Option<&'a str> {
     let jump = if recorded.has_clock_faults { JUMP_SECONDS_MAX } else { 0.0 };
     let is_short = |seconds: f64| seconds <= age.max(INSTANCE_SECONDS) + jump + ROUNDING_SECONDS;
     let mut requests = group.operations.iter().map(|operation| &*operation.text);
-    requests.find(|text| recorded.has_running_clocks && given_seconds(text).is_some_and(is_short))
+    requests.find(|text| recorded.has_running_clocks && given_lifetime(text).is_some_and(is_short))
 }
 
 /// Takes out the mismatches that expiry may explain, and returns the request behind one of them.
@@ -70,9 +97,19 @@ mod tests {
             (r#"PUT /a {"n": 7, "ttl_ms": 500}"#, Some(0.5)),
             ("EXPIRE g000001:a 3", Some(3.0)),
             ("SET g000001 7 PX 2000", Some(2.0)),
+            ("PSETEX g000001:a 2000 7", Some(2.0)),
+            ("PUT /kv/g000001?max_age=2 7", Some(2.0)),
+            (r#"PUT /a {"cacheTtl": 2}"#, Some(2.0)),
+            (r#"PUT /a {"expireTime": 2}"#, Some(2.0)),
+            (r#"PUT /a {"age": 2, "bottles": 3}"#, None),
+            ("HEXPIRETIME g000001:a FIELDS 1 f", None),
+            ("EXPIREAT g000001:a 1", None),
+            (r#"POST / ["SET", "g000001", "7", "EX", 2]"#, Some(2.0)),
+            (r#"POST / ["g000001/ex", 2]"#, None),
+            ("TTL g000001:a\nINCRBY g000001:a 1", None),
             ("PUT /kv/g000001 7", None),
         ] {
-            assert_eq!(given_seconds(request), seconds, "{request}");
+            assert_eq!(given_lifetime(request), seconds, "{request}");
         }
     }
 }

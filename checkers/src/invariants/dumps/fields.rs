@@ -13,6 +13,8 @@ use super::written::{number, text_of};
 /// The share for a field whose requests have given it the values by name.
 const GIVEN_PERCENT_MIN: usize = 25;
 pub(super) const CONSTANT_SAMPLES_MIN: usize = 8;
+/// If fewer groups have a field that differs, a reference instance gets unrelated ones.
+pub(super) const GROUPS_WANTED: usize = 3 * CONSTANT_SAMPLES_MIN;
 
 /// The values that one field has had.
 #[derive(Default)]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::names::OPERATIONS;
 use super::responses::{Reads, Responses};
 use crate::Value;
 
@@ -31,6 +32,8 @@ pub struct Replay {
     pub shared_read: Option<String>,
     /// The group was given a lifetime, and its last dump was repeated after enough time for that.
     pub has_lifetime: bool,
+    /// The name and the text of each operation, if the group is unrelated to those of the run.
+    pub operations: Vec<(String, String)>,
 }
 
 /// A [`Replay`] as it is compared.
@@ -79,6 +82,12 @@ impl Replay {
                 .map(|read| ("shared-read", Value::str(&read))),
         );
         fields.extend(self.has_lifetime.then_some(("lifetime", Value::Bool(true))));
+        if !self.operations.is_empty() {
+            let operations = self.operations.iter();
+            let operations = operations
+                .map(|(name, text)| Value::List(vec![Value::str(name), Value::str(text)]));
+            fields.push((OPERATIONS, Value::List(operations.collect())));
+        }
         let entry = |(name, value)| (Value::keyword(name), value);
         Value::Map(fields.into_iter().map(entry).collect())
     }

@@ -11,6 +11,8 @@ use crate::{OpType, Process, Value};
 
 const READ: &str = "GET {group}";
 const GROUPS: usize = 40;
+/// An unrelated group has the operations of the one whose number is smaller by this.
+const REPEATED_AFTER: usize = 100;
 const INSTANCES: usize = 12;
 /// The later dumps come so long after the first ones.
 const LATER_SECONDS: usize = 5;
@@ -99,6 +101,8 @@ struct Model {
     traits: Vec<Trait>,
     data: Data,
     bug: Option<Bug>,
+    /// Those of the run. The last instance gets the rest of the [`GROUPS`], each twice.
+    groups: usize,
 }
 
 /// The run is process 0.
@@ -118,11 +122,17 @@ impl Model {
     }
 
     fn written(&self, group: usize) -> Vec<Json> {
+        let group = group % REPEATED_AFTER;
         let value = |at: u64| match (self.data, 10 * at + 1 + self.draw((group, at), 9)) {
             (Data::Words, number) => json!(format!("word{number}")),
             (_, number) => json!(number),
         };
         (0..3).map(value).collect()
+    }
+
+    fn requests(&self, group: usize) -> impl Iterator<Item = String> {
+        let written = self.written(group).into_iter();
+        written.map(move |value| format!("ADD {GROUP} {value} 3600"))
     }
 
     fn dump(&self, place: Place) -> Json {
@@ -295,10 +305,10 @@ impl Model {
                 json!({ READ: { ERROR: "no such document" } }),
             );
         }
-        for group in 1..=GROUPS {
-            for written in self.written(group).into_iter().filter(|_| time == 0) {
-                let sent = json!(format!("ADD g{group} {written} 3600"));
-                call(group, 0, "ADD", sent, json!(["OK"]));
+        for group in 1..=self.groups {
+            for sent in self.requests(group).filter(|_| time == 0) {
+                let sent = sent.replace(GROUP, &format!("g{group}"));
+                call(group, 0, "ADD", sent.into(), json!(["OK"]));
             }
             for node in 0..=time {
                 let how = if time == 0 { Json::Null } else { json!(LOCAL) };
@@ -322,9 +332,11 @@ impl Model {
             ..Op::default()
         });
         self.run(&mut checker, 1);
-        for (process, group) in
-            (1..=INSTANCES).flat_map(|process| (1..=GROUPS).map(move |group| (process, group)))
-        {
+        let of_run = (1..=INSTANCES)
+            .flat_map(|process| (1..=self.groups).map(move |group| (process, group)));
+        let unrelated = (self.groups + 1..=GROUPS)
+            .flat_map(|group| [group, group + REPEATED_AFTER].map(|own| (INSTANCES, own)));
+        for (process, group) in of_run.chain(unrelated) {
             let dump = |node, time| {
                 value(&json!({ READ: self.dump(Place { process, node, group, time }) })).unwrap()
             };
@@ -332,10 +344,13 @@ impl Model {
                 operations: 3,
                 clock_steps: 0,
             };
+            let requests = self.requests(group).filter(|_| group > self.groups);
+            let dumps = if group > REPEATED_AFTER { 1 } else { 2 };
             let replay = Replay {
+                operations: requests.map(|text| ("ADD".to_owned(), text)).collect(),
                 group: format!("g{group}"),
                 responses: vec![value(&json!(["OK"])).unwrap(); 3],
-                dumps: vec![(position, dump(0, 0)), (position, dump(0, 1))],
+                dumps: Vec::from_iter((0..dumps).map(|time| (position, dump(0, time)))),
                 of_other_nodes: Vec::from_iter((process == 3).then(|| dump(1, 1))),
                 ..Replay::default()
             };
@@ -359,6 +374,7 @@ fn model(bugs: &'static [Option<Bug>]) -> impl Strategy<Value = Model> {
         traits,
         data,
         bug,
+        groups: GROUPS,
     })
 }
 
@@ -391,6 +407,26 @@ proptest! {
     fn harmless_variation_never_gives_a_violation(model in model(&[None])) {
         let report = model.report();
         prop_assert_eq!(report.validity, Validity::Valid, "{:?} {:?}", report.unknown, report.findings.first());
+    }
+
+    #[test]
+    fn harmless_variation_never_gives_a_violation_in_few_groups(
+        mut model in model(&[None]),
+        unwritten in subsequence(&[Trait::Cached, Trait::Shard][..], 0..=2),
+        groups in 1..=3_usize,
+    ) {
+        model.traits.extend(unwritten);
+        let report = Model { groups, ..model }.report();
+        prop_assert_ne!(report.validity, Validity::Invalid, "{:?}", report.findings.first());
+    }
+
+    #[test]
+    fn a_change_to_written_data_never_gives_valid_in_few_groups(
+        model in model(BUGS),
+        groups in 1..=3_usize,
+    ) {
+        let report = Model { groups, ..model }.report();
+        prop_assert_ne!(report.validity, Validity::Valid, "{:?}", report.warnings);
     }
 
     #[test]

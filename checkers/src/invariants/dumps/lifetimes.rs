@@ -28,7 +28,8 @@ pub(super) struct Lifetime {
 
 pub(super) fn names_lifetime(text: &str) -> bool {
     let text = text.to_lowercase();
-    text.contains("ttl") || text.contains("expir")
+    let has_ttl = |token: &str| token.starts_with("ttl") || token.ends_with("ttl");
+    texts::tokens(&text).any(has_ttl) || text.contains("expir") || text.contains("lifetime")
 }
 
 /// The numbers at a path, also within texts, in ascending order. Each has the value that holds it.

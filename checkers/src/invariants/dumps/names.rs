@@ -5,6 +5,8 @@ pub const NAME: &str = "dumps";
 pub const DUMP: &str = "read";
 pub const LOCAL: &str = "local";
 pub const RETRY: &str = "retry";
+/// The error of a follower that was asked for its own copy.
+pub const LEFT_TO_LEADER: &str = "this node leaves reads to the leader";
 /// The fields in the invocation of a dump that has reads with remembered values.
 pub const COPY: &str = "copy";
 pub const SENT: &str = "sent";
@@ -12,10 +14,12 @@ pub const ADMIN: &str = "admin";
 pub const GRAMMAR: &str = "grammar";
 /// The field of that event which is true if the reference instances are of another build.
 pub const OTHER_BUILD: &str = "other-build";
-/// The field of that event which is true if a short lifetime could run out in real time.
+/// The field of that event which is true if the wall clocks are not held.
 pub const RUNNING_CLOCKS: &str = "running-clocks";
 pub const CLOCK_STEP: &str = "clock-step";
 pub const REFERENCE: &str = "reference";
+/// The field of that event which only a group has that the run lacks.
+pub const OPERATIONS: &str = "operations";
 /// The only field of the response to a refused request.
 pub const ERROR: &str = "error";
 /// Stands for the group's name in the reads of a dump.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use super::difference::{Difference, Found};
-use super::fields::{Field, Fields};
+use super::fields::{CONSTANT_SAMPLES_MIN, Field, Fields};
 use super::ignored::{Kind, Scope};
 use super::instance::Instance;
 use super::learned::Ignored;
@@ -120,10 +120,22 @@ impl<'a> Noise<'a> {
     fn learn_constants(&mut self) {
         for (name, path, kind) in self.ignored.entries() {
             let mut all = self.fields.values().filter_map(|fields| fields.get(&path));
-            if kind == Kind::Value && all.any(Field::is_constant) && self.is_of_process(&path) {
+            let is_constant = all.any(Field::is_constant) || self.is_constant_in_unrelated(&path);
+            if kind == Kind::Value && is_constant && self.is_of_process(&path) {
                 self.ignored.learn(name, path, kind, Scope::OneNode);
             }
         }
+    }
+
+    fn is_constant_in_unrelated(&self, path: &str) -> bool {
+        let of_group = |group: &Group| {
+            let responses = group.first_responses();
+            let found = responses.flat_map(|(_, response)| values_at(response, path));
+            Vec::from_iter(found.filter_map(|(_, value)| text_of(value)))
+        };
+        let mut all = Vec::from_iter(self.recorded.unrelated.iter().map(of_group));
+        all.retain(|values| !values.is_empty());
+        all.len() >= CONSTANT_SAMPLES_MIN && all.iter().flatten().all(|value| *value == all[0][0])
     }
 
     /// Whether each node has shown one value for all groups until it restarted. A time in whole

@@ -10,8 +10,8 @@ use serde_json::Value as Json;
 use super::ignored::Ignore;
 use super::instance::{Instance, Position};
 use super::names::{
-    ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, OTHER_BUILD, REFERENCE, RETRY, RUNNING_CLOCKS, SENT,
-    first_words,
+    ADMIN, CLOCK_STEP, COPY, DUMP, GRAMMAR, LEFT_TO_LEADER, OPERATIONS, OTHER_BUILD, REFERENCE,
+    RETRY, RUNNING_CLOCKS, SENT, first_words,
 };
 use super::responses::{Reads, Responses, has_refusal, is_refusal};
 use super::start::Starts;
@@ -90,6 +90,8 @@ struct Invocation {
 #[derive(Default)]
 pub(super) struct Recorded {
     pub groups: BTreeMap<String, Group>,
+    /// The groups that only one reference instance has had, because the run has too few.
+    pub unrelated: Vec<Group>,
     pub ignore: Vec<Ignore>,
     /// The dumps before the first operation.
     pub empty: Vec<Dump>,
@@ -113,13 +115,19 @@ pub(super) struct Recorded {
     pub has_other_build: bool,
     pub unreadable: Option<String>,
     /// For each node that was asked for its own copy, whether it has ever shown one.
-    pub copies: BTreeMap<String, bool>,
+    copies: BTreeMap<String, bool>,
+    /// The nodes that have refused to show their copy of some group.
+    followers: BTreeSet<String>,
     clock_steps: usize,
     restarts: usize,
     invoked: FxHashMap<Process, Invocation>,
     /// Whether each kind of operation has ever succeeded.
     successes: BTreeMap<String, bool>,
     responses: Responses,
+}
+
+fn error_of(op: &Op) -> Option<&str> {
+    op.error.as_ref()?.as_items()?.last()?.as_name()
 }
 
 impl Group {
@@ -139,6 +147,9 @@ impl Recorded {
         }
         let invocation = self.invoked.remove(&op.process).unwrap_or_default();
         if op.f == DUMP {
+            if error_of(op) == Some(LEFT_TO_LEADER) {
+                self.followers.extend(op.node.as_deref().map(str::to_owned));
+            }
             return if op.kind == OpType::Ok { self.dump(op, name, invocation) } else { Ok(()) };
         }
         let (begin, text) = (invocation.index, invocation.text);
@@ -199,10 +210,7 @@ impl Recorded {
                 .groups
                 .get(name)
                 .filter(|group| group.unknown().is_none())
-            && let Some(error) = op
-                .error
-                .as_ref()
-                .and_then(|error| error.as_items()?.last()?.as_name())
+            && let Some(error) = error_of(op)
         {
             let refusal = Refusal {
                 group: name.to_owned(),
@@ -346,7 +354,7 @@ impl Recorded {
                     .map(|it| self.ignore = it)
                     .is_ok()
             }
-            REFERENCE => self.add_instance(&op.value).is_some(),
+            REFERENCE => self.add_instance(op).is_some(),
             // The post-recovery check restarts nodes too.
             _ => {
                 self.starts.note_fault();
@@ -359,12 +367,30 @@ impl Recorded {
         }
     }
 
-    fn add_instance(&mut self, replay: &Value) -> Option<()> {
-        // The history of a crash state ends before some groups begin.
-        if let Some(group) = self.groups.get_mut(replay.get("group")?.as_name()?) {
-            group
-                .instances
-                .push(Instance::of_event(replay, &mut self.responses)?);
+    fn add_instance(&mut self, event: &Op) -> Option<()> {
+        let name = event.value.get("group")?.as_name()?;
+        let mut read = || Instance::of_event(&event.value, &mut self.responses);
+        if let Some(operations) = event.value.get(OPERATIONS) {
+            let instance = read()?;
+            let texts = Vec::<(String, String)>::deserialize(json::of(operations)).ok()?;
+            let operation = |((name, text), responses): (_, &Arc<Json>)| Operation {
+                name,
+                text,
+                responses: Some(Arc::clone(responses)),
+                clock_steps: 0,
+                begin: event.index,
+                end: Moment::of(event),
+            };
+            let operations = texts.into_iter().zip(&instance.responses).map(operation);
+            self.unrelated.push(Group {
+                name: name.to_owned(),
+                operations: operations.collect(),
+                instances: vec![instance],
+                ..Group::default()
+            });
+        } else if let Some(group) = self.groups.get_mut(name) {
+            // The history of a crash state ends before some groups begin.
+            group.instances.push(read()?);
         }
         Some(())
     }
@@ -387,6 +413,13 @@ impl Recorded {
         }
         let reads = reads.into_iter().map(|read| first_words(read));
         operations.into_iter().cloned().chain(reads).collect()
+    }
+
+    /// A node of a sharded store rightly has no copy of some groups, so it is not among these.
+    pub fn unread_nodes(&self) -> Vec<String> {
+        let all = self.copies.iter();
+        let unread = all.filter(|(node, has_shown)| !**has_shown || self.followers.contains(*node));
+        unread.map(|(node, _)| node.clone()).collect()
     }
 
     /// The number of faults that have begun before this moment.

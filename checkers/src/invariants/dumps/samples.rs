@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use super::instance::Instance;
 use super::recorded::{Group, Recorded};
 use super::responses::{is_refusal, response_to};
 use super::written::{LIFETIME_MIN, is_word};
@@ -128,6 +129,18 @@ impl Origins {
     }
 }
 
+impl Group {
+    /// Those of its first reference instance, each with the name of its request.
+    pub fn first_responses(&self) -> impl Iterator<Item = (&str, &Json)> {
+        self.instances.iter().take(1).flat_map(|instance| {
+            let answered = self.operations.iter().zip(&instance.responses);
+            let reads = instance.dumps.iter().flat_map(|(_, reads)| reads);
+            let answered = answered.map(|(operation, response)| (&*operation.name, &**response));
+            answered.chain(reads.map(|(read, response)| (&**read, &**response)))
+        })
+    }
+}
+
 impl Recorded {
     /// The responses to the operations of this name, or to this read in each group's last dump.
     pub fn samples<'a>(&'a self, name: &'a str) -> Vec<Sample<'a>> {
@@ -145,8 +158,42 @@ impl Recorded {
                 }));
             }
         }
+        all.extend(self.samples_of_unrelated(name));
         let step = all.len() / SAMPLES_MAX + 1;
         all.into_iter().step_by(step).collect()
+    }
+
+    /// Two unrelated groups have the same operations, so the later one is expected to be alike.
+    fn samples_of_unrelated<'a>(&'a self, name: &str) -> Vec<Sample<'a>> {
+        let texts = |group: &'a Group| group.operations.iter().map(|operation| &operation.text);
+        let mut all = Vec::new();
+        for (at, group) in self.unrelated.iter().enumerate() {
+            let mut later = self.unrelated[at + 1..].iter();
+            let Some(other) = later.find(|other| texts(other).eq(texts(group))) else {
+                continue;
+            };
+            let (Some(own), Some(expected)) = (group.instances.first(), other.instances.first())
+            else {
+                continue;
+            };
+            let responses = own.responses.iter().zip(&expected.responses);
+            let answered = group.operations.iter().zip(responses);
+            let named = answered.filter(|(operation, _)| operation.name == name);
+            all.extend(named.map(|(_, (own, expected))| Sample {
+                group,
+                own,
+                expected: Some(expected),
+                is_old: false,
+            }));
+            let last = |instance: &'a Instance| response_to(&instance.dumps.last()?.1, name);
+            all.extend(last(own).map(|response| Sample {
+                group,
+                own: response,
+                expected: last(expected),
+                is_old: own.dumps.len() > 1 && !self.has_held_clocks(),
+            }));
+        }
+        all
     }
 
     fn sample_of_dump<'a>(&self, group: &'a Group, read: &str) -> Option<Sample<'a>> {

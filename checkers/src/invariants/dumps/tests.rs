@@ -321,6 +321,11 @@ fn a_node_whose_copy_was_never_read_is_named() {
         .on("n1", LOCAL, json!(1))
         .call("n2", DUMP, json!(LOCAL), (OpType::Fail, Json::Null));
     assert_eq!(history.report().figures["unread_nodes"], json!(["n2"]));
+    for (error, unread) in [("no copy", &["n2"][..]), (LEFT_TO_LEADER, &["n1", "n2"])] {
+        history.call("n1", DUMP, json!(LOCAL), (OpType::Fail, Json::Null));
+        history.0.last_mut().unwrap().error = value(&json!(["declined", error]));
+        assert_eq!(history.report().figures["unread_nodes"], json!(unread));
+    }
 }
 
 #[test]

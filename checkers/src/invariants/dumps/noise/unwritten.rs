@@ -6,14 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 
 use super::Noise;
-use crate::dumps::fields::CONSTANT_SAMPLES_MIN;
+use crate::dumps::fields::{CONSTANT_SAMPLES_MIN, GROUPS_WANTED};
 use crate::dumps::ignored::{Kind, Scope};
 use crate::dumps::is_certain;
 use crate::dumps::mismatch::Mismatch;
-use crate::dumps::recorded::Group;
+use crate::dumps::recorded::{Group, Recorded};
 use crate::dumps::responses::{is_refusal, response_to};
 use crate::dumps::samples::values_at;
 use crate::dumps::written::{number, text_of};
@@ -22,6 +22,9 @@ use crate::dumps::written::{number, text_of};
 const REPEATS_MIN: usize = 3;
 /// The length of the seconds since 1970.
 const TIME_BYTES_MIN: usize = 10;
+
+/// The values of a field in each group. `None` stands for a map that lacks the field.
+type OfGroups<'v> = Vec<Vec<Option<&'v Json>>>;
 
 /// A field in the responses to the requests of one name.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -53,38 +56,76 @@ impl<'a> Place<'a> {
         })
     }
 
-    /// `None` stands for a map that lacks the field.
-    fn values<'v>(&self, responses: impl Iterator<Item = &'v Json>) -> Vec<Option<&'v Json>> {
-        let maps = responses.flat_map(|response| values_at(response, &self.above));
-        let maps = maps.filter(|(_, map)| map.is_object() && !is_refusal(map));
-        maps.map(|(_, map)| map.get(&self.name)).collect()
+    fn maps<'v>(&self, responses: impl Iterator<Item = &'v Json>) -> Vec<&'v Map<String, Json>> {
+        let found = responses.flat_map(|response| values_at(response, &self.above));
+        let served = found.filter(|(_, map)| !is_refusal(map));
+        served.filter_map(|(_, map)| map.as_object()).collect()
     }
 
-    /// Its values there, also in the responses to other requests if `is_any`.
-    fn on_first_instance<'v>(&self, group: &'v Group, is_any: bool) -> Vec<Option<&'v Json>> {
-        let Some(instance) = group.instances.first() else {
-            return Vec::new();
+    /// Its maps there. If `is_any`, these are the maps with the field in any response.
+    fn on_first_instance<'v>(&self, group: &'v Group, is_any: bool) -> Vec<&'v Map<String, Json>> {
+        let own = group
+            .first_responses()
+            .filter(|(request, _)| is_any || *request == self.request);
+        let mut maps = self.maps(own.map(|(_, response)| response));
+        maps.retain(|map| !is_any || map.contains_key(&self.name));
+        maps
+    }
+
+    /// The response for a missing key may lack the field, or have another value in it. That says
+    /// nothing about the field, so it is left out if enough groups have data.
+    fn on_first_instances<'v>(&self, recorded: &'v Recorded, is_any: bool) -> OfGroups<'v> {
+        let groups = recorded.groups.values().chain(&recorded.unrelated);
+        let mut all = Vec::from_iter(groups.map(|group| self.on_first_instance(group, is_any)));
+        let reads = recorded.empty.iter().take(1).flat_map(|dump| &dump.reads);
+        let empty = self.maps(reads.map(|(_, response)| &**response));
+        let has_data = |map: &&Map<String, Json>| {
+            empty.iter().all(|other| {
+                let mut filled = map.iter().filter(|(_, value)| is_filled(value));
+                filled
+                    .any(|(name, _)| *name != self.name && !other.get(name).is_some_and(is_filled))
+            })
         };
-        let answered = group.operations.iter().zip(&instance.responses);
-        let named = answered.filter(|(operation, _)| is_any || operation.name == self.request);
-        let reads = instance.dumps.iter().flat_map(|(_, reads)| reads);
-        let read = reads.filter(|(read, _)| is_any || **read == *self.request);
-        let read = read.map(|(_, response)| &**response);
-        self.values(named.map(|(_, response)| &**response).chain(read))
+        let with_data = all.iter().filter(|maps| maps.iter().any(has_data));
+        if with_data.count() >= CONSTANT_SAMPLES_MIN {
+            for maps in &mut all {
+                maps.retain(|map| {
+                    let is_alike =
+                        |other: &&Map<_, _>| other.get(&self.name) == map.get(&self.name);
+                    has_data(map) || !empty.iter().any(is_alike)
+                });
+            }
+        }
+        all.retain(|maps| !maps.is_empty());
+        let values =
+            |maps: Vec<&'v Map<_, _>>| maps.iter().map(|map| map.get(&self.name)).collect();
+        all.into_iter().map(values).collect()
     }
 
-    fn in_store<'v>(&self, group: &'v Group) -> Vec<Option<&'v Json>> {
+    fn is_in_store(&self, group: &Group, value: Option<&Json>) -> bool {
         let operations = group.operations.iter();
         let named = operations.filter(|operation| operation.name == self.request);
         let dumps = group.dumps.iter();
         let read = dumps.filter_map(|dump| response_to(&dump.reads, self.request));
-        self.values(named.filter_map(|own| own.responses.as_deref()).chain(read))
+        let maps = self.maps(named.filter_map(|own| own.responses.as_deref()).chain(read));
+        maps.iter().any(|map| map.get(&self.name) == value)
+    }
+}
+
+fn is_filled(value: &Json) -> bool {
+    match value {
+        Json::Null => false,
+        Json::Bool(flag) => *flag,
+        Json::Number(number) => number.as_f64() != Some(0.0),
+        Json::String(text) => !text.is_empty(),
+        Json::Array(items) => !items.is_empty(),
+        Json::Object(fields) => !fields.is_empty(),
     }
 }
 
 /// Whether both sides are like the values that the groups share on a reference instance. An id is
 /// never shared, and a time of the run lies before those.
-fn is_drawn(sides: [Option<&Json>; 2], of_groups: &[Vec<Option<&Json>>]) -> bool {
+fn is_drawn(sides: [Option<&Json>; 2], of_groups: &OfGroups<'_>) -> bool {
     let last = of_groups.iter().filter_map(|values| *values.last()?);
     let last = Vec::from_iter(last);
     let filled = last.iter().filter(|value| number(value) != Some(0.0));
@@ -120,18 +161,18 @@ impl<'a> Noise<'a> {
         has_learned
     }
 
+    /// Whether unrelated groups could show that the field which differs is such a one.
+    pub fn lacks_groups(&self, mismatch: &Mismatch<'a>) -> bool {
+        Place::of(mismatch).is_some_and(|place| {
+            place.on_first_instances(self.recorded, false).len() < GROUPS_WANTED
+        })
+    }
+
     fn is_unwritten(&self, place: &Place<'a>, mismatches: &[&Mismatch<'a>]) -> bool {
-        let of_groups = |is_any: bool| {
-            let groups = self.recorded.groups.values();
-            let all = groups.map(|group| place.on_first_instance(group, is_any));
-            let mut all = Vec::from_iter(all);
-            // Not every other request has the field.
-            all.iter_mut()
-                .for_each(|values| values.retain(|value| !is_any || value.is_some()));
-            all.retain(|values| !values.is_empty());
-            Some(all).filter(|all| all.len() >= CONSTANT_SAMPLES_MIN)
-        };
-        let Some(of_groups) = of_groups(false).or_else(|| of_groups(true)) else {
+        let mut all = [false, true]
+            .into_iter()
+            .map(|is_any| place.on_first_instances(self.recorded, is_any));
+        let Some(of_groups) = all.find(|all| all.len() >= CONSTANT_SAMPLES_MIN) else {
             return false;
         };
         let usual = of_groups[0][0];
@@ -146,7 +187,7 @@ impl<'a> Noise<'a> {
         // A single digit is in many requests by chance.
         let distinctive = usual.filter(|value| text_of(value).is_some_and(|text| text.len() > 1));
         let is_always_sent = distinctive.is_some_and(|value| {
-            let mut having = groups.clone();
+            let mut having = groups.clone().chain(&self.recorded.unrelated);
             having
                 .all(|own| own.has_written(value) || place.on_first_instance(own, false).is_empty())
         });
@@ -157,6 +198,6 @@ impl<'a> Noise<'a> {
             .is_some_and(|text| text.len() >= TIME_BYTES_MIN);
         !is_always_sent
             && (!may_be_time && !self.recorded.has_other_build
-                || groups.any(|group| place.in_store(group).contains(&usual)))
+                || groups.any(|group| place.is_in_store(group, usual)))
     }
 }

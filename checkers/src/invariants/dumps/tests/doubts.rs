@@ -374,3 +374,49 @@ fn members_of_a_set_may_have_the_same_parts() {
         assert_eq!(history.dump(json!([pair[1], pair[0]])).verdict(), "valid");
     }
 }
+
+#[test]
+fn unrelated_groups_tell_whether_the_operations_decide_a_flag() {
+    let note = |flag: bool| json!({ "text": "abc", "flag": flag });
+    let missing = |flag: bool| json!({ "text": null, "flag": flag });
+    for ([before, after], others, expected) in [
+        (
+            [note(true), note(false)],
+            [note(true), note(true)],
+            "unknown",
+        ),
+        (
+            [note(true), note(false)],
+            [note(true), missing(false)],
+            "unknown",
+        ),
+        (
+            [note(true), note(false)],
+            [note(true), note(false)],
+            CHANGED,
+        ),
+        (
+            [missing(true), missing(false)],
+            [note(false), missing(false)],
+            CHANGED,
+        ),
+    ] {
+        let mut history = History::new(missing(false), json!([]));
+        history
+            .op(OpType::Ok, json!(0))
+            .dump(before.clone())
+            .dump(after);
+        history.instances(6, &[json!(0)], &[(1, before)]);
+        for other in others.iter().cycle().take(16) {
+            let replay = Replay {
+                group: "g9".to_owned(),
+                operations: vec![("ADD".to_owned(), "ADD g9".to_owned())],
+                responses: vec![value(&json!([0])).unwrap()],
+                dumps: vec![(Position::default(), value(&json!({ READ: other })).unwrap())],
+                ..Replay::default()
+            };
+            history.event(REFERENCE, replay.into_value());
+        }
+        assert_eq!(history.verdict(), expected, "{others:?}");
+    }
+}
