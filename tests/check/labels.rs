@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::expect;
 use super::impossible::in_turn;
+use super::{events, expect};
 
 #[test]
 fn the_phases_of_a_test_and_the_settings_of_functions_are_no_keys() {
@@ -162,6 +162,40 @@ fn a_tenant_a_prefix_or_a_flag_may_be_a_part_of_the_key() {
             expect(&[], &whole, 2, &option);
             let short = String::from_iter(whole.split_inclusive('\n').take(4));
             expect(&[], &short, 2, &option);
+        }
+    }
+}
+
+#[test]
+fn a_part_of_the_key_may_be_left_out_if_it_is_the_default() {
+    // Two objects get a write each, and are then read in a changing order.
+    let history = |name: &str, parts: &[Value; 2], leaks: bool| {
+        let call = |number: usize| {
+            let (part, last) = (&parts[(number + number / 4) % 2], number / 4 * 4 + 1);
+            let (f, value) = match number % 4 {
+                0 | 1 => ("write", number),
+                _ => ("read", if leaks { last } else { number - 2 }),
+            };
+            let part = if part.is_null() { String::new() } else { format!(r#","{name}":{part}"#) };
+            let [asked, answered] = [Some(value).filter(|_| f == "write"), Some(value)]
+                .map(|value| format!(r#"{},"key":"a"{part}"#, json!(value)));
+            (number as i64 / 3 % 2, f, asked, answered)
+        };
+        let calls = Vec::from_iter((0..40).map(call));
+        let calls = calls
+            .iter()
+            .map(|(client, f, asked, answered)| (*client, *f, &**asked, &**answered));
+        events(&Vec::from_iter(calls))
+    };
+    for (name, parts) in [
+        ("is_meta", [Value::Null, json!(true)]),
+        ("is_meta", [json!(0), json!(1)]),
+        ("zq", [Value::Null, json!("acme")]),
+        ("zq", [json!(""), json!("acme")]),
+    ] {
+        for leaks in [false, true] {
+            let option = format!("key=key,key={name}");
+            expect(&[], &history(name, &parts, leaks), 2, &option);
         }
     }
 }

@@ -10,6 +10,7 @@ mod answer;
 mod clock;
 mod effects;
 mod key;
+mod omissions;
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -23,6 +24,7 @@ use clock::Clock;
 use effects::Effects;
 use key::Requests;
 pub(crate) use key::names_key;
+use omissions::Tally;
 
 /// The most pairs of fields that are tried as the times of invocations and of completions.
 const PAIRS_MAX: usize = 4;
@@ -73,6 +75,7 @@ pub(super) struct Unused {
     functions: Functions,
     effects: Effects,
     calls: usize,
+    requests: Tally,
     reads_with_data: usize,
     first_time: Option<i128>,
     /// Whether the events have times, and these are not all equal.
@@ -154,6 +157,7 @@ impl Unused {
         if let Some(steps) = event.steps {
             self.effects.see(steps, values, self.fields.len());
         }
+        let request = event.begins.then(|| self.requests.add(event));
         for (number, value) in values.iter().copied() {
             // It only repeats the function.
             if value
@@ -163,7 +167,7 @@ impl Unused {
                 continue;
             }
             let field = &mut self.fields[number];
-            let is_echo = field.requests.see(event, value);
+            let is_echo = field.requests.see(event, request, value);
             if event.end != End::NotYet && (!is_echo || lexicon::is_no_error(value)) {
                 field.answers.see(event.end, function, value);
             }

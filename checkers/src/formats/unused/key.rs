@@ -4,6 +4,7 @@ use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
+use super::omissions::Omissions;
 use super::{Event, Unused, is_sentence, is_words, names_node};
 use crate::formats::lexicon::{self, Role};
 use crate::history::Value;
@@ -33,11 +34,14 @@ pub(super) struct Requests {
     is_place: bool,
     /// The same for a flag such as `is_meta`.
     is_kind: bool,
+    /// Whether its name begins with `is` or `has`, so that 1 and 0 are flags too.
+    names_flag: bool,
     /// Whether its name says that it holds keys, as a tenant does.
     is_scope: bool,
     /// Whether its name says that it is something else than a key.
     has_other_meaning: bool,
     count: usize,
+    omissions: Omissions,
     /// Each value, with the first client and the first function that had it.
     values: FxHashMap<u64, (i64, u64)>,
     repeats: usize,
@@ -58,6 +62,7 @@ pub(super) struct Requests {
     varied_functions: usize,
     has_other_than_nodes: bool,
     has_other_than_words: bool,
+    has_empty_text: bool,
     has_sentences: bool,
     /// Whether two clients had the same text, which is then no request's ID.
     has_shared_text: bool,
@@ -96,6 +101,7 @@ impl Requests {
         Requests {
             is_place,
             is_kind: (words.last()).is_some_and(|last| last == "meta" || names_place(last)),
+            names_flag: matches!(words.as_slice(), [first, _, ..] if first == "is" || first == "has"),
             is_scope: SCOPES
                 .split(' ')
                 .any(|scope| words.iter().any(|word| word == scope)),
@@ -104,8 +110,9 @@ impl Requests {
         }
     }
 
-    /// Returns whether the event is a completion that repeats the value of its invocation.
-    pub fn see(&mut self, event: Event, value: &Value) -> bool {
+    /// Returns whether the event is a completion that repeats the value of its invocation. A
+    /// request has its number among those of its client.
+    pub fn see(&mut self, event: Event, request: Option<usize>, value: &Value) -> bool {
         if self.has_other_meaning {
             let may_be_key = is_name(value)
                 || matches!(value, Value::Int(_) | Value::Bool(_))
@@ -117,17 +124,21 @@ impl Requests {
                 return false;
             }
         }
-        let flag = lexicon::truth(value).filter(|_| matches!(value, Value::Bool(_)));
+        let may_be_flag = self.names_flag || matches!(value, Value::Bool(_));
+        let flag = may_be_flag.then(|| lexicon::truth(value)).flatten();
         let digest = digest(value).or(flag.map(u64::from));
         self.is_ruled_out |= digest.is_none();
         self.has_flags |= flag.is_some();
         let Some(digest) = digest else {
             return false;
         };
-        if !event.begins {
+        let Some(request) = request else {
             let asked = self.last.get(&event.client);
             self.is_ruled_out |= digest != 0 && asked.is_some_and(|asked| *asked != digest);
             return asked == Some(&digest) && !self.has_other_meaning;
+        };
+        if value.as_name() != Some("") && !self.is_named_otherwise() {
+            self.omissions.see(event, request);
         }
         self.count += 1;
         let function = FxBuildHasher.hash_one(event.f);
@@ -142,11 +153,14 @@ impl Requests {
         } else if self.values.len() < VALUES_MAX {
             self.values.insert(digest, (event.client, function));
             self.has_sentences |= is_sentence(value);
-            self.has_other_than_keys =
-                self.has_other_than_keys || !value.as_name().is_some_and(names_key);
-            self.has_other_than_words |= !is_words(value) && flag.is_none();
-            self.has_other_than_nodes =
-                self.has_other_than_nodes || !names_node(value) && value.as_name() != Some("");
+            if value.as_name() == Some("") {
+                self.has_empty_text = true;
+            } else {
+                self.has_other_than_keys =
+                    self.has_other_than_keys || !value.as_name().is_some_and(names_key);
+                self.has_other_than_words |= !is_words(value) && flag.is_none();
+                self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
+            }
         }
         if let Some(before) = self.last.insert(event.client, digest) {
             self.changes += usize::from(before != digest);
@@ -171,6 +185,37 @@ impl Requests {
     }
 
     /// Whether the reading as a key is worth a check of a violation (false), and of `valid` (true).
+    pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
+        let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
+        let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
+        [false, true].into_iter().filter(move |is_stricter| {
+            may_be_key
+                && [by_values, by_presence]
+                    .iter()
+                    .any(|own| own[usize::from(*is_stricter)])
+        })
+    }
+
+    fn is_named_otherwise(&self) -> bool {
+        self.has_other_meaning && !(self.has_flags && self.is_kind)
+    }
+
+    /// Those two checks, if a request without the field is for another object than one with it.
+    fn by_presence(&self, file: &Unused) -> [bool; 2] {
+        let (omissions, all) = (&self.omissions, &file.requests);
+        let has_names = !self.has_other_than_words || !self.has_other_than_keys || self.is_scope;
+        let (is_short, repeats) = (
+            file.calls <= CHANCE_MAX,
+            omissions.given + usize::from(self.has_empty_text) > self.values.len(),
+        );
+        let may_excuse = repeats && omissions.is_shared(all) || has_names && is_short;
+        let may_accuse =
+            repeats && has_names && omissions.is_chosen(all) && !file.has_keys_in_values;
+        let is_possible = omissions.is_optional(file.calls) && !self.has_sentences;
+        [may_excuse, may_accuse].map(|is_so| is_so && is_possible)
+    }
+
+    /// The same, if its values tell the objects apart.
     ///
     /// A valid history stays valid under hardly any wrong key, so that check needs more evidence. A
     /// number or a numbered name is probably a node or a session if each client keeps its own, or
@@ -180,14 +225,15 @@ impl Requests {
     /// values under it can only lift a violation, if clients switch between them all the time. The
     /// same holds for a flag that some calls lack, or that varies in only one function, as that of
     /// a cache's hit does.
-    pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
+    fn by_values(&self, file: &Unused, has_key: bool) -> [bool; 2] {
         let calls = file.calls;
-        let varies = !self.is_ruled_out && self.values.len() > 1 && self.has_other_than_nodes;
-        let are_keys =
-            !self.has_other_than_keys && (self.varied_functions > 0 || calls <= CHANCE_MAX);
-        let has_shared_words = self.has_shared_text && !self.has_other_than_words;
+        let are_words = !self.has_other_than_words && !self.has_empty_text;
+        let are_keys = !self.has_other_than_keys
+            && !self.has_empty_text
+            && (self.varied_functions > 0 || calls <= CHANCE_MAX);
+        let has_shared_words = self.has_shared_text && are_words;
         let is_unlikely = if self.has_flags {
-            self.has_other_meaning && !self.is_kind
+            self.is_named_otherwise()
                 || self.count < calls
                 || self.varied_functions < 2 && calls > CHANCE_MAX
         } else {
@@ -201,7 +247,7 @@ impl Requests {
             [is_switched && has_evidence, false]
         } else {
             let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
-                && !(has_key && self.has_other_than_words)
+                && (!has_key || are_words)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
@@ -217,7 +263,6 @@ impl Requests {
                 may_accuse,
             ]
         };
-        let directions = [may_excuse.then_some(false), may_accuse.then_some(true)];
-        directions.into_iter().flatten().filter(move |_| varies)
+        [may_excuse, may_accuse].map(|is_so| is_so && self.values.len() > 1)
     }
 }

@@ -1,0 +1,71 @@
+//! Follows a field that some requests leave out or empty. A writer may do so with a part of the
+//! key, such as the default tenant or a flag that is false.
+
+use std::hash::BuildHasher;
+
+use rustc_hash::{FxBuildHasher, FxHashMap};
+
+use super::{End, Event};
+
+/// Counts requests by their functions and their clients.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    of_functions: FxHashMap<u64, usize>,
+    of_clients: FxHashMap<i64, usize>,
+}
+
+/// The requests that have one field.
+#[derive(Debug, Default)]
+pub(super) struct Omissions {
+    having: Tally,
+    pub given: usize,
+    failed: usize,
+    /// The number of each client's last request with the field.
+    last: FxHashMap<i64, usize>,
+    /// Whether a client has left the field out between two requests with it.
+    has_gap: bool,
+}
+
+impl Tally {
+    /// Returns the number of the request among those of its client.
+    pub fn add(&mut self, event: Event) -> usize {
+        let function = FxBuildHasher.hash_one(event.f);
+        *self.of_functions.entry(function).or_default() += 1;
+        let of_client = self.of_clients.entry(event.client).or_default();
+        *of_client += 1;
+        *of_client
+    }
+}
+
+impl Omissions {
+    /// Notes a request with the field, which has this number among those of its client.
+    pub fn see(&mut self, event: Event, number: usize) {
+        self.having.add(event);
+        self.given += 1;
+        self.failed += usize::from(event.end == End::NoSuccess);
+        let last = self.last.insert(event.client, number);
+        self.has_gap |= last.is_some_and(|last| last + 1 < number);
+    }
+
+    /// Whether only some calls have it, and not because they have failed.
+    pub fn is_optional(&self, calls: usize) -> bool {
+        self.given < calls && 2 * self.failed < self.given
+    }
+
+    /// Whether two functions have it, or else the only one.
+    pub fn is_shared(&self, all: &Tally) -> bool {
+        self.having.of_functions.len() >= all.of_functions.len().min(2)
+    }
+
+    /// Whether two functions come with and without it, and not only in one phase of a test.
+    pub fn is_chosen(&self, all: &Tally) -> bool {
+        let (functions, clients) = (&self.having.of_functions, &self.having.of_clients);
+        let mixed = functions
+            .iter()
+            .filter(|(f, count)| all.of_functions[f] > **count);
+        let is_kept = clients
+            .iter()
+            .all(|(client, count)| all.of_clients[client] == *count);
+        mixed.count() >= 2 && (self.has_gap || is_kept)
+    }
+}
