@@ -39,6 +39,7 @@ pub const TESTS: &[Test] = tests![
     a_flag_that_a_restart_clears_gives_no_verdict,
     a_run_with_few_groups_is_judged_as_one_with_many,
     data_that_expires_in_the_run_gives_no_verdict,
+    a_lifetime_in_milliseconds_gives_no_verdict,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
@@ -239,6 +240,17 @@ fn data_that_expires_in_the_run_gives_no_verdict() -> Outcome {
     })?;
     let ended = until_failed(&lab, &[KILLS]);
     expect(&ended, 2, "?token={secret:token}` may have run out");
+    Ok(())
+}
+
+fn a_lifetime_in_milliseconds_gives_no_verdict() -> Outcome {
+    let lab = notes(|text| {
+        text.replace("clock-steps-ms", "# clock-steps-ms")
+            .replace("needs-clock", "# needs-clock")
+            .replace("{1..3}", "{800..900}")
+            .replace("int(argument)", "int(argument) / 1000")
+    })?;
+    expect(&until_failed(&lab, &[KILLS]), 2, "in milliseconds");
     Ok(())
 }
 

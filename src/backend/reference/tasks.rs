@@ -206,28 +206,39 @@ impl<'a> Tasks<'a> {
         })
     }
 
-    /// Shows whether data expires although the wall clock stands still.
+    /// Shows whether data expires although the wall clock stands still, or else whether a long
+    /// lifetime without a unit is one in milliseconds.
     fn of_lifetimes(&mut self, suspects: &[Suspect]) -> Option<Task> {
         let is_settled = self.is_known || self.setting.origin.is_some();
         if is_settled || std::mem::replace(&mut self.has_tried_lifetimes, true) {
             return None;
         }
-        let mut groups = groups_of(suspects);
-        groups.retain(|group, _| {
-            let mut answered = self
-                .made
-                .groups
-                .get(group)
-                .into_iter()
-                .flat_map(|made| &made.answered);
-            answered.any(|(_, own)| own.needs_clock || dumps::given_lifetime(&own.text).is_some())
-        });
-        let held_ns = &self.made.held_ns;
-        let stepped = Duration::from_nanos(held_ns.last()?.abs_diff(held_ns[0]));
         let load = Duration::from_millis(self.setting.time_limit_ms);
-        (!groups.is_empty()).then(|| Task {
+        let held_ns = &self.made.held_ns;
+        let stepped = held_ns
+            .last()
+            .map(|last| Duration::from_nanos(last.abs_diff(held_ns[0])));
+        let pause_for = |group: &Group| {
+            let answered = self.made.groups.get(group)?.answered.iter();
+            let mut operations = answered.map(|(_, operation)| operation);
+            let given = operations
+                .clone()
+                .filter_map(|own| dumps::given_lifetime(&own.text));
+            let shortest = given.min_by(f64::total_cmp);
+            let Some(stepped) = stepped else {
+                let whole = Duration::try_from_secs_f64(shortest?).ok()?;
+                let is_unclear =
+                    whole > load + LIFETIME_PAUSE_MAX && whole / 1000 <= load + TIME_PAUSE;
+                return is_unclear.then(|| whole / 1000 + TIME_PAUSE);
+            };
+            (shortest.is_some() || operations.any(|own| own.needs_clock))
+                .then(|| stepped.max(load).clamp(TIME_PAUSE, LIFETIME_PAUSE_MAX))
+        };
+        let mut groups = groups_of(suspects);
+        groups.retain(|group, _| pause_for(group).is_some());
+        Some(Task {
+            pause_before_repeat: Some(groups.keys().filter_map(pause_for).max()?),
             groups,
-            pause_before_repeat: Some(stepped.max(load).clamp(TIME_PAUSE, LIFETIME_PAUSE_MAX)),
             has_lifetimes: true,
             ..Task::default()
         })

@@ -12,8 +12,13 @@ use super::recorded::{Group, Recorded};
 /// Why a correct store may differ from itself, so that no difference counts.
 pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Option<String> {
     if expires_in_real_time(recorded, ignored) {
-        let why = "data expired on a reference instance although its wall clock stood still, so the \
-                   store measures lifetimes with another clock; remove `clock-steps-ms` from the grammar";
+        let why = if recorded.has_running_clocks {
+            "data expired on a reference instance, so its lifetime seems to be in milliseconds. \
+             Give lifetimes that outlast the run, or list their rules under `needs-clock`"
+        } else {
+            "data expired on a reference instance although its wall clock stood still, so the \
+             store measures lifetimes with another clock; remove `clock-steps-ms` from the grammar"
+        };
         return Some(why.to_owned());
     }
     if let Some(error) = recorded.starts.temporary_error() {

@@ -22,11 +22,15 @@ pub fn given_lifetime(operation: &str) -> Option<f64> {
     requests.min_by(f64::total_cmp)
 }
 
+/// What follows one of the request's tokens.
+fn after<'r>(request: &'r str, token: &str) -> &'r str {
+    &request[token.as_ptr().addr() - request.as_ptr().addr() + token.len()..]
+}
+
 /// Whether the token is, or ends, a text in JSON that names no field. Random letters may spell a
 /// name there, while a command is in capitals.
 fn is_in_value(request: &str, token: &str) -> bool {
-    let end = token.as_ptr().addr() - request.as_ptr().addr() + token.len();
-    let rest = request[end..].strip_prefix('"');
+    let rest = after(request, token).strip_prefix('"');
     rest.is_some_and(|rest| !rest.trim_start().starts_with(':'))
         && token.contains(char::is_lowercase)
 }
@@ -50,10 +54,13 @@ fn in_request(request: &str) -> Option<f64> {
         if !is_name || is_in_value(request, tokens[at]) {
             return None;
         }
+        let is_unit = |word: &String| word.ends_with("ms") || word.contains("milli");
         let is_ms = ["px", "psetex"].contains(&name)
             || name.ends_with("pexpire")
-            || words[at..].iter().take(2).any(|unit| unit.ends_with("ms"));
-        let count = rest.iter().find_map(count)?;
+            || words[at..].iter().take(2).any(is_unit);
+        let (place, whole) = (at + 1..words.len()).find_map(|at| Some((at, count(&words[at])?)))?;
+        // Any fraction is taken for a half.
+        let count = whole + if after(request, tokens[place]).starts_with('.') { 0.5 } else { 0.0 };
         (count > 0.0).then_some(if is_ms { count / 1000.0 } else { count })
     };
     (0..words.len()).filter_map(given).min_by(f64::total_cmp)
@@ -95,6 +102,8 @@ mod tests {
             ("PUT /kv/g000001?ttl=10 7", Some(10.0)),
             ("PUT /kv/g000001?ttl=0 7", None),
             (r#"PUT /a {"n": 7, "ttl_ms": 500}"#, Some(0.5)),
+            ("PUT /kv/g000001?ttl=0.5 7", Some(0.5)),
+            (r#"PUT /a {"ttlMillis": 500}"#, Some(0.5)),
             ("EXPIRE g000001:a 3", Some(3.0)),
             ("SET g000001 7 PX 2000", Some(2.0)),
             ("PSETEX g000001:a 2000 7", Some(2.0)),
