@@ -148,7 +148,12 @@ fn a_tenant_a_prefix_or_a_flag_may_be_a_part_of_the_key() {
         };
         in_turn(&Vec::from_iter((0..40).map(call)))
     };
-    for (name, parts) in [("tenant", ["t1", "t2"]), ("zq", ["/cfg/a", "/cfg/b"])] {
+    for (name, parts) in [
+        ("tenant", ["t1", "t2"]),
+        ("db_name", ["db1", "db2"]),
+        ("index", ["users", "orders"]),
+        ("zq", ["/cfg/a", "/cfg/b"]),
+    ] {
         let (parts, option) = (parts.map(Value::from), format!("key=key,key={name}"));
         for leaks in [false, true] {
             expect(&[], &history(name, &parts, leaks), 2, &option);
@@ -203,7 +208,8 @@ fn a_part_of_the_key_may_be_left_out_if_it_is_the_default() {
 #[test]
 fn a_flag_about_the_circumstances_of_a_call_is_no_key() {
     type Flag = fn(usize) -> Option<bool>;
-    let flags: [(&str, Flag); 5] = [
+    let flags: [(&str, Flag); 6] = [
+        ("redirected", |number| Some(number % 3 == 0)),
         ("is_leader", |number| Some(number % 3 == 0)),
         ("cached", |number| Some(number % 3 == 0)),
         // These are for reads only, and for a phase.
@@ -246,4 +252,84 @@ fn a_call_may_have_only_its_end_and_its_duration() {
     );
     let later = history.replace("40,20", "40,5");
     expect(&["--format", "csv", "--map", map], &later, 1, "Stale read");
+}
+
+/// A write of `a`, and then these calls on the same key.
+fn after_write(write: Value, calls: &[Value]) -> String {
+    let mut all = [&[write], calls].concat();
+    (all[0]["op"], all[0]["value"]) = (json!("put"), json!("a"));
+    all.iter_mut().for_each(|call| call["key"] = json!("x"));
+    in_turn(&all)
+}
+
+#[test]
+fn a_read_of_another_tenant_than_the_default_decides_no_verdict() {
+    let own = json!({ "op": "get", "result": "a" });
+    for result in [Value::Null, json!("a")] {
+        let other = json!({ "op": "get", "result": result, "tenant_id": 1 });
+        let history = after_write(json!({}), &[own.clone(), other, own.clone(), own.clone()]);
+        expect(&[], &history, 2, "key=key,key=tenant_id");
+    }
+    let other = json!({ "op": "get", "result": "a", "zq": "email" });
+    expect(
+        &[],
+        &after_write(json!({}), &[own, other]),
+        254,
+        "key=key,key=zq",
+    );
+}
+
+#[test]
+fn the_count_of_a_delete_is_judged_if_it_is_never_1() {
+    let delete = |count: u8| json!({ "op": "delete", "result": count });
+    let option = "violation with --map 'flag=delete'";
+    for deletes in [[delete(0), delete(0)], [delete(2), delete(0)]] {
+        expect(&[], &after_write(json!({}), &deletes), 2, option);
+    }
+    expect(
+        &[],
+        &after_write(json!({ "result": 0 }), &[delete(0)]),
+        0,
+        "valid",
+    );
+}
+
+#[test]
+fn a_lifetime_that_can_run_out_is_refused() {
+    let history = |ttl_ms: u32| {
+        after_write(
+            json!({ "ttl_ms": ttl_ms }),
+            &[json!({ "op": "get", "result": null })],
+        )
+    };
+    let in_ms = ["--map", "unit=ms"];
+    expect(&in_ms, &history(4), 254, "a lifetime in `ttl_ms`");
+    expect(&["--map", "ignore=ttl_ms"], &history(4), 1, "VIOLATION");
+    for ttl_ms in [0, 60_000] {
+        expect(&in_ms, &history(ttl_ms), 1, "VIOLATION");
+    }
+    let calls = [
+        (0, "write", r#"1,"ttl_ms":1"#, "1"),
+        (0, "read", "null", "null"),
+    ];
+    expect(&[], &events(&calls), 254, "a lifetime in `ttl_ms`");
+}
+
+#[test]
+fn a_flag_may_say_that_a_read_has_found_nothing() {
+    let (found, delete) = (
+        json!({ "op": "get", "result": "a" }),
+        json!({ "op": "delete" }),
+    );
+    for (read, exit, said) in [
+        (json!({ "op": "get", "not_found": true }), 0, "valid"),
+        (
+            json!({ "op": "get", "result": "a", "deleted": true }),
+            2,
+            "deleted:true=absent",
+        ),
+    ] {
+        let history = after_write(json!({}), &[found.clone(), delete.clone(), read]);
+        expect(&[], &history, exit, said);
+    }
 }

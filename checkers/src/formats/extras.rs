@@ -25,6 +25,7 @@ struct Extra {
     is_incidental: bool,
     /// Whether its first value could be a time.
     may_be_time: bool,
+    names_lifetime: bool,
     /// Whether an invocation had it.
     is_asked: bool,
 }
@@ -215,6 +216,7 @@ impl Extra {
             roles: Role::all().filter(|role| role.fits(name)).collect(),
             is_incidental: unused::is_incidental(name),
             may_be_time: Written::of(first).is_some(),
+            names_lifetime: lexicon::names_lifetime(name),
             is_asked: false,
         }
     }
@@ -231,7 +233,12 @@ impl Extra {
                 Some(lexicon::Usage::Writes | lexicon::Usage::Swaps) => op.kind == OpType::Invoke,
                 _ => op.kind == OpType::Invoke && lexicon::may_count(&op.f),
             };
+        let gives_lifetime = self.names_lifetime
+            && op.kind == OpType::Invoke
+            && lexicon::Usage::of(&op.f) == Some(lexicon::Usage::Writes)
+            && Written::of(value).is_some_and(|lifetime| lifetime.exact(1) > 0);
         lacks_data
+            || gives_lifetime
             || self.roles.iter().any(|role| match role {
                 Role::Key => op.key.is_none(),
                 Role::Final => lexicon::truth(value) == Some(true),

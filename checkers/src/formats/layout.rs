@@ -17,6 +17,7 @@ mod habits;
 mod impossible;
 mod keys;
 mod leftovers;
+mod lifetimes;
 mod omitted;
 mod outcomes;
 mod parts;
@@ -181,6 +182,7 @@ impl Layout {
         guesses
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));
+        lifetimes::refuse((&table, &roles), &calls, &clock)?;
         let habits = habits::of(&table, &roles, &calls);
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
             if habits.may_answer_totals() {

@@ -230,6 +230,19 @@ pub(super) fn is_incidental(name: &str) -> bool {
     }
 }
 
+pub(crate) fn is_removal(f: &str) -> bool {
+    lists("delete del remove", f)
+}
+
+/// Whether a name, or a part of it, says how long data lasts.
+pub(crate) fn names_lifetime(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let mut words = text.split(|sign: char| !sign.is_alphanumeric());
+    words.any(|word| word.starts_with("ttl") || word.ends_with("ttl"))
+        || text.contains("expir")
+        || text.contains("lifetime")
+}
+
 /// Whether a field with this name holds the reading of a clock.
 pub(super) fn is_clock(name: &str) -> bool {
     let is_one = |word: &String| lists("time timestamp ts at wall clock date", word);

@@ -92,7 +92,10 @@ pub(super) fn is_incidental(name: &str) -> bool {
     // Many words end with the letters of a unit.
     let words = lexicon::words(name);
     let has_unit = matches!(words.as_slice(), [_, .., last] if times::named(last).0.is_empty());
+    // `served_by` names whoever has answered.
+    let is_agent = matches!(words.as_slice(), [_, .., last] if last == "by");
     has_unit
+        || is_agent
         || lexicon::is_incidental(name)
         || Role::all().any(|role| is_known(role) && role.fits(name))
 }
@@ -234,10 +237,7 @@ impl Unused {
     /// Those of the [readings](Unused::readings) in which the field is a part of the key.
     pub fn as_key(&self, number: usize, keys: &[&str]) -> Vec<Reading> {
         let field = &self.fields[number];
-        let mut key = Map::default();
-        for part in keys.iter().chain([&&*field.path]) {
-            key.add(&Map::of_field(Role::Key, part));
-        }
+        let key = key_with(keys, &field.path);
         let directions = field.requests.as_key(self, !keys.is_empty());
         let reading = |is_stricter| Reading {
             what: "the key",
@@ -270,6 +270,15 @@ impl Unused {
     }
 }
 
+/// The map in which this field is a further part of the key.
+pub(super) fn key_with(keys: &[&str], path: &str) -> Map {
+    let mut key = Map::default();
+    for part in keys.iter().chain([&path]) {
+        key.add(&Map::of_field(Role::Key, part));
+    }
+    key
+}
+
 /// One use of a field.
 #[derive(Debug, Clone)]
 pub(super) struct Reading {
@@ -288,6 +297,11 @@ impl Reading {
             map: map.clone(),
             is_stricter,
         })
+    }
+
+    /// Whether it can only lift a violation, by setting some calls apart.
+    pub fn is_excusing_key(&self) -> bool {
+        self.role == Role::Key && !self.is_stricter
     }
 
     /// The map of a reading in which some calls have failed.

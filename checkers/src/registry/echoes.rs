@@ -15,7 +15,7 @@ use super::clues::payload;
 use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
-use crate::formats::lexicon::{Meaning, Usage, whole_number};
+use crate::formats::lexicon::{Meaning, Usage, is_removal, whole_number};
 use crate::formats::map::result_of;
 use crate::formats::swaps;
 use crate::history::by_int::ByInt;
@@ -187,7 +187,10 @@ impl Echoes {
             if habit.may_show_value {
                 habit.offer_current(understood);
             }
-            if habit.has_one && 2 * habit.others <= habit.counts && habit.echoes == 0 {
+            // A removal's result is most likely a count, even if it is never 1.
+            let may_be_count = habit.has_one && 2 * habit.others <= habit.counts
+                || is_removal(&habit.f) && habit.counts >= habit.others.max(1);
+            if may_be_count && habit.echoes == 0 {
                 let f = &habit.f;
                 let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
                 let [void, flag] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);

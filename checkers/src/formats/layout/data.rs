@@ -406,7 +406,16 @@ impl Data<'_> {
                 .is_some_and(|meaning| meaning != "value")
         };
         let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
-        is_zero(result) && !self.habits[call.f as usize].has_results && has_other_answer
+        // If writes always answer 0 too, that is a code of success, or an unused field.
+        let is_count = || {
+            let mut all = self.functions.iter().zip(self.habits);
+            *result == Value::Int(0)
+                && function.removes()
+                && !all
+                    .any(|(f, own)| f.usage == Usage::Writes && own.has_zeros && !own.has_results)
+        };
+        let is_always_zero = is_zero(result) && !self.habits[call.f as usize].has_results;
+        is_always_zero && has_other_answer && !is_count()
             || map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()
             || result.as_name().and_then(Answer::of_variant).is_some()

@@ -10,7 +10,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::fields::is_transaction;
-use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write, is_zero};
+use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write, is_removal, is_zero};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::names::interned;
 use crate::history::Value;
@@ -29,7 +29,7 @@ impl Function {
     }
 
     pub fn removes(&self) -> bool {
-        ["delete", "del", "remove"].contains(&&*self.name)
+        is_removal(&self.name)
     }
 
     /// Renames a command that answers a number, if Redis and memcached define that to be the new

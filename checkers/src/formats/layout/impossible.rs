@@ -7,8 +7,8 @@ use super::clock::Clock;
 use super::data::Data;
 use super::presence;
 use super::table::{Col, Row};
-use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
-use crate::formats::map::{Map, Rival, word_of};
+use crate::formats::lexicon::{Meaning, Role, Usage, is_zero, truth};
+use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::history::Value;
 
 /// The most results that are read as errors in another reading.
@@ -97,6 +97,30 @@ fn offer_for_echoes(data: &Data, calls: &Calls, rivals: &mut Vec<Rival>) {
     }
 }
 
+/// A read may return the last value of a key together with a flag such as `deleted`.
+fn offer_for_tombstones(data: &Data, calls: &Calls, rivals: &mut Vec<Rival>) {
+    for column in data.roles.all(Role::Applied).iter().copied() {
+        let cell = |call: &Call| data.table.cell(call.answered()?, column);
+        let is_set = |call: &&Call| cell(call).and_then(truth) == Some(true);
+        let mut having = calls.all.iter().filter(is_set);
+        if let Some(word) = having.clone().find_map(cell).map(word_of)
+            && having.all(|call| data.usage(call) == Usage::Reads)
+        {
+            let path = &data.table.columns[column].path;
+            let mut absent = Map::of_field(Role::Status, path);
+            for (word, meaning) in [
+                (&*word, Meaning::Absent),
+                ("", Meaning::Ok),
+                (ANY, Meaning::Ok),
+            ] {
+                absent.add(&Map::of_word(path, word, meaning.name()));
+            }
+            let question = format!("whether a read with `{path}` has found nothing");
+            offer(data, rivals, question, (Role::Applied, column), absent);
+        }
+    }
+}
+
 impl Impossible {
     /// Adds the readings in which these successes are possible to `rivals`.
     pub fn find(
@@ -105,6 +129,7 @@ impl Impossible {
         rivals: &mut Vec<Rival>,
     ) -> Impossible {
         offer_for_echoes(data, calls, rivals);
+        offer_for_tombstones(data, calls, rivals);
         let mut offer =
             |question, role, column, other| offer(data, rivals, question, (role, column), other);
         let mut found = Impossible::default();

@@ -122,7 +122,7 @@ pub(super) fn settle(
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
             || !is_harmless && (is_needed || !is_covered)
         {
-            return Err(refusal((data, calls), at, spread, &readings));
+            return Err(refusal((data, calls), (at, spread), &keys, &readings));
         }
         rivals.extend(Reading::offer(&column.path, readings));
     }
@@ -225,7 +225,9 @@ fn is_told_by_values(table: &Table, at: Col, is_everywhere: bool, readings: &[Re
         .lineage(at)
         .any(|at| Role::Result.fits(&table.columns[at].name));
     let is_word = |value: &Value| lexicon::truth(value).is_some() || unused::is_words(value);
-    let has_readings = !readings.is_empty() && (is_answer || column.all(is_word));
+    // With one value, only its presence could be a key, and that does not tell what it means.
+    let tells = |reading: &Reading| column.words.len() > 1 || !reading.is_excusing_key();
+    let has_readings = readings.iter().any(tells) && (is_answer || column.all(is_word));
     let is_plain_everywhere =
         is_everywhere && column.all(is_plain) && !column.words.iter().any(unused::is_sentence);
     !may_be_version(column)
@@ -326,8 +328,8 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col) -> bool {
 
 fn refusal(
     (data, calls): (&Data, &Calls),
-    at: Col,
-    spread: &Spread,
+    (at, spread): (Col, &Spread),
+    keys: &[&str],
     readings: &[Reading],
 ) -> Refusal {
     let (table, roles) = (data.table, data.roles);
@@ -367,12 +369,17 @@ fn refusal(
     let parts = rows
         .map(|row| parts::of(table, row, at))
         .find(|parts| !parts.is_empty());
+    let is_plain =
+        column.all(|value| value.as_items().is_none() && !matches!(value, Value::Map(_)));
+    let may_be_part = !keys.is_empty() && spread.requests > 0 && is_plain;
+    let further_key = may_be_part.then(|| unused::key_with(keys, &column.path));
     let names_key =
         |part: &parts::Part| Role::Key.fits(part.path.rsplit('.').next().unwrap_or_default());
     let parts = parts.into_iter().flatten().filter(|part| !names_key(part));
     let choices = parts
         .map(|part| Map::of_field(Role::Result, &part.path))
         .chain(readings.iter().filter_map(Reading::with_failures))
+        .chain(further_key)
         .chain(choices)
         .chain(around);
     let found = format!("the field `{}` could change the verdict", column.path);

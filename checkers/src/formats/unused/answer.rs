@@ -176,7 +176,11 @@ impl Answers {
         let (what, role) = if having == 0 || is_of_transactions {
             return Vec::new();
         } else if self.filled & reads != 0 {
-            if !self.is_flag() || falses.iter().any(|word| word.is_beside_data) {
+            // A flag such as `not_found` may be left out wherever there is data.
+            let marks_absence = falses.is_empty()
+                && self.lacking(functions) & reads != 0
+                && !self.of_successes().any(|word| word.is_beside_data);
+            if !self.is_flag() || marks_absence || falses.iter().any(|word| word.is_beside_data) {
                 return Vec::new();
             }
             ("the flag for a key that exists", Role::Found)

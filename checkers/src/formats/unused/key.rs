@@ -36,6 +36,8 @@ pub(super) struct Requests {
     is_kind: bool,
     /// Whether its name begins with `is` or `has`, so that 1 and 0 are flags too.
     names_flag: bool,
+    /// Whether its name is like `redirected`. Such a flag tells what has happened to a call.
+    is_participle: bool,
     /// Whether its name says that it holds keys, as a tenant does.
     is_scope: bool,
     /// Whether its name says that it is something else than a key.
@@ -92,20 +94,23 @@ pub(crate) fn names_key(text: &str) -> bool {
 impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
         const PLACES: &str = "index idx i addr address line region zone";
-        const SCOPES: &str = "tenant namespace ns account acct bucket table collection";
+        const SCOPES: &str = "tenant namespace ns account acct user bucket table collection index db \
+                              database keyspace schema key pk";
         let names_place = |word: &str| PLACES.split(' ').any(|place| place == word);
         let is_place = names_place(&lexicon::plain(name));
-        // `served_by` names whoever has answered.
         let words = lexicon::words(name);
-        let is_agent = matches!(words.as_slice(), [.., _, last] if last == "by");
+        let names_flag =
+            matches!(words.as_slice(), [first, _, ..] if first == "is" || first == "has");
+        let noun = words
+            .iter()
+            .rfind(|word| !["id", "name"].contains(&word.as_str()));
         Requests {
             is_place,
             is_kind: (words.last()).is_some_and(|last| last == "meta" || names_place(last)),
-            names_flag: matches!(words.as_slice(), [first, _, ..] if first == "is" || first == "has"),
-            is_scope: SCOPES
-                .split(' ')
-                .any(|scope| words.iter().any(|word| word == scope)),
-            has_other_meaning: is_incidental && !is_place || is_agent,
+            names_flag,
+            is_participle: !names_flag && words.last().is_some_and(|last| last.ends_with("ed")),
+            is_scope: noun.is_some_and(|noun| SCOPES.split(' ').any(|scope| scope == noun)),
+            has_other_meaning: is_incidental && !is_place,
             ..Requests::default()
         }
     }
@@ -188,12 +193,12 @@ impl Requests {
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
         let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
-        [false, true].into_iter().filter(move |is_stricter| {
-            may_be_key
-                && [by_values, by_presence]
-                    .iter()
-                    .any(|own| own[usize::from(*is_stricter)])
-        })
+        let may_accuse = !(self.has_flags && self.is_participle);
+        let directions = [
+            (by_values[0] || by_presence[0]).then_some(false),
+            (may_accuse && (by_values[1] || by_presence[1])).then_some(true),
+        ];
+        directions.into_iter().flatten().filter(move |_| may_be_key)
     }
 
     fn is_named_otherwise(&self) -> bool {
@@ -203,16 +208,14 @@ impl Requests {
     /// Those two checks, if a request without the field is for another object than one with it.
     fn by_presence(&self, file: &Unused) -> [bool; 2] {
         let (omissions, all) = (&self.omissions, &file.requests);
-        let has_names = !self.has_other_than_words || !self.has_other_than_keys || self.is_scope;
-        let (is_short, repeats) = (
-            file.calls <= CHANCE_MAX,
-            omissions.given + usize::from(self.has_empty_text) > self.values.len(),
-        );
-        let may_excuse = repeats && omissions.is_shared(all) || has_names && is_short;
-        let may_accuse =
-            repeats && has_names && omissions.is_chosen(all) && !file.has_keys_in_values;
+        let has_names = !self.has_other_than_words || !self.has_other_than_keys;
+        let repeats = omissions.given + usize::from(self.has_empty_text) > self.values.len();
+        let is_short = file.calls <= CHANCE_MAX;
         let is_possible = omissions.is_optional(file.calls) && !self.has_sentences;
-        [may_excuse, may_accuse].map(|is_so| is_so && is_possible)
+        let may_excuse = repeats || is_short || has_names || self.is_scope;
+        let may_accuse = self.is_scope && !self.is_place && (repeats || omissions.given == 1)
+            || repeats && has_names && omissions.is_chosen(all);
+        [may_excuse, may_accuse && !file.has_keys_in_values].map(|is_so| is_so && is_possible)
     }
 
     /// The same, if its values tell the objects apart.
@@ -256,7 +259,7 @@ impl Requests {
                     || (are_keys || self.is_scope) && are_shared)
                 && !self.has_sentences
                 && (are_keys || !(self.has_phases() || has_key && self.has_settings()))
-                && (are_keys || !self.is_place || self.has_flags)
+                && (are_keys || !self.is_place || self.has_flags || self.is_scope && are_words)
                 && !file.has_keys_in_values;
             [
                 self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place,

@@ -52,11 +52,6 @@ impl Omissions {
         self.given < calls && 2 * self.failed < self.given
     }
 
-    /// Whether two functions have it, or else the only one.
-    pub fn is_shared(&self, all: &Tally) -> bool {
-        self.having.of_functions.len() >= all.of_functions.len().min(2)
-    }
-
     /// Whether two functions come with and without it, and not only in one phase of a test.
     pub fn is_chosen(&self, all: &Tally) -> bool {
         let (functions, clients) = (&self.having.of_functions, &self.having.of_clients);

@@ -3,11 +3,12 @@
 use super::difference::Difference;
 use super::ignored::Kind;
 use super::learned::Ignored;
-use super::lifetimes::{ROUNDING_SECONDS, names_lifetime, seconds_between};
+use super::lifetimes::{ROUNDING_SECONDS, seconds_between};
 use super::mismatch::Mismatch;
 use super::names::NO_RESPONSE;
 use super::recorded::{Group, Recorded};
 use super::texts;
+use crate::formats::lexicon::names_lifetime;
 
 /// A reference instance may pause so long between a group's operations and its dumps.
 const INSTANCE_SECONDS: f64 = 5.0;

@@ -10,6 +10,7 @@ use super::responses::{Reads, response_to};
 use super::samples::{is_usual, values_at};
 use super::texts::{self, TOKENS_MAX};
 use super::written::{LIFETIME_MIN, number};
+use crate::formats::lexicon::names_lifetime;
 
 /// A store may round a lifetime, or its deadline, by this many seconds.
 pub(super) const ROUNDING_SECONDS: f64 = 1.0;
@@ -24,12 +25,6 @@ pub(super) struct Lifetime {
     drop_max: f64,
     /// The most that it has differed between two instances, as through their pace.
     spread_max: f64,
-}
-
-pub(super) fn names_lifetime(text: &str) -> bool {
-    let text = text.to_lowercase();
-    let has_ttl = |token: &str| token.starts_with("ttl") || token.ends_with("ttl");
-    texts::tokens(&text).any(has_ttl) || text.contains("expir") || text.contains("lifetime")
 }
 
 /// The numbers at a path, also within texts, in ascending order. Each has the value that holds it.

@@ -12,13 +12,14 @@ use super::fields::{CONSTANT_SAMPLES_MIN, Field, Fields};
 use super::ignored::{Kind, Scope};
 use super::instance::Instance;
 use super::learned::Ignored;
-use super::lifetimes::{Lifetime, names_lifetime};
+use super::lifetimes::Lifetime;
 use super::names::GROUP;
 use super::parts::Parts;
 use super::recorded::{Group, Recorded};
 use super::responses::{Reads, is_refusal};
 use super::samples::{DISTINCT_VALUES_MIN, values_at};
 use super::written::{number, text_of};
+use crate::formats::lexicon::names_lifetime;
 
 /// One thing can hide another: the order of rows shows only once their ids are ignored.
 const LEARNING_ROUNDS: usize = 3;
