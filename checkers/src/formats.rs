@@ -78,6 +78,7 @@ pub use options::ReadOptions;
 pub use parts::are_parts_of_one_run;
 pub use reader::{OpReader, Part, Skipped, open, open_joined, open_mapped};
 pub use scan::{DEPTH_MAX, OP_VALUES_MAX};
+pub(crate) use times::seconds_in;
 pub use window::OP_BYTES_MAX;
 pub use write::{OpWriter, Unwritable};
 

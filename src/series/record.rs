@@ -19,7 +19,7 @@ use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Cause, Exit, Symptom};
 #[cfg(can_run)]
-pub(crate) use conditions::{record_of, states_before};
+pub(crate) use conditions::{admin_actions, record_of, states_before};
 use facts::is_suspect;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -39,7 +39,10 @@ pub const TESTS: &[Test] = tests![
     a_flag_that_a_restart_clears_gives_no_verdict,
     a_run_with_few_groups_is_judged_as_one_with_many,
     data_that_expires_in_the_run_gives_no_verdict,
-    a_lifetime_in_milliseconds_gives_no_verdict,
+    a_lifetime_under_any_name_and_unit_gives_no_verdict,
+    a_short_lifetime_that_is_lost_does_not_pass,
+    a_lifetime_may_be_a_text_and_a_little_random,
+    a_case_needs_its_admin_action,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
@@ -243,14 +246,67 @@ fn data_that_expires_in_the_run_gives_no_verdict() -> Outcome {
     Ok(())
 }
 
-fn a_lifetime_in_milliseconds_gives_no_verdict() -> Outcome {
-    let lab = notes(|text| {
-        text.replace("clock-steps-ms", "# clock-steps-ms")
-            .replace("needs-clock", "# needs-clock")
-            .replace("{1..3}", "{800..900}")
-            .replace("int(argument)", "int(argument) / 1000")
+/// The store after one more edit, on a clock that is not held.
+fn in_real_time(edit: impl Fn(String) -> String) -> Result<Lab, Skipped> {
+    notes(|text| {
+        let unheld = text.replace("clock-steps-ms", "# clock-steps-ms");
+        edit(unheld.replace("needs-clock", "# needs-clock"))
+    })
+}
+
+fn a_lifetime_under_any_name_and_unit_gives_no_verdict() -> Outcome {
+    let lab = in_real_time(|text| {
+        text.replace("{1..3}", "keep={800..900}")
+            .replace("EXPIRE", "LEASE")
+            .replace("int(argument)", "int(argument[5:]) / 1000")
     })?;
-    expect(&until_failed(&lab, &[KILLS]), 2, "in milliseconds");
+    expect(
+        &until_failed(&lab, &[KILLS]),
+        2,
+        "vanished on a reference instance",
+    );
+    Ok(())
+}
+
+/// A reference instance is too fast to differ from a store whose data never expires.
+fn a_short_lifetime_that_is_lost_does_not_pass() -> Outcome {
+    let lab = in_real_time(|text| text.replace("int(argument)", "9999"))?;
+    expect(&until_failed(&lab, &[KILLS]), 2, "may have run out");
+    Ok(())
+}
+
+fn a_lifetime_may_be_a_text_and_a_little_random() -> Outcome {
+    let shown = r#""ttl": f'{note["expires"] - time.time():.0f}s' if note["expires"] else "never""#;
+    let lab = with_fields(shown)?;
+    let store = fs::read_to_string(lab.path("notes.py")).unwrap();
+    let random = store.replace("int(argument)", "int(argument) + os.urandom(1)[0]");
+    fs::write(lab.path("notes.py"), random).unwrap();
+    expect(
+        &until_covered(|factor| run(&lab, 3 * factor, &[KILLS])),
+        0,
+        "ttl in `GET",
+    );
+    let losing = until_failed(&lab, &["--with=bug=forgets-lifetimes", KILLS]);
+    expect(&losing, 1, "`ttl` in the response");
+    Ok(())
+}
+
+fn a_case_needs_its_admin_action() -> Outcome {
+    let lab = notes(|text| {
+        let compacts = "if command == 'COMPACT':\n            return self.notes.clear() or 'OK'\n        \
+                        if command == \"GET\":";
+        text.replace(r#"if command == "GET":"#, compacts)
+            .replace("dump = ", "admin = ['COMPACT {group}']\ndump = ")
+    })?;
+    expect(&until_failed(&lab, &[]), 1, "VIOLATION");
+    expect(
+        &lab.faultbench(&["gate", "add", "--time-limit=60s"]),
+        0,
+        "gate.toml",
+    );
+    let store = fs::read_to_string(lab.path("notes.py")).unwrap();
+    fs::write(lab.path("notes.py"), store.replace("COMPACT", "VACUUM")).unwrap();
+    expect(&lab.faultbench(&["gate", "gate.toml"]), 4, "COMPACT");
     Ok(())
 }
 

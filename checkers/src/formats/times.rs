@@ -42,6 +42,11 @@ pub(super) fn named(name: &str) -> (&str, i64) {
         .unwrap_or((name, 0))
 }
 
+/// The seconds in a length of time such as `1m2.5s`.
+pub(crate) fn seconds_in(text: &str) -> Option<f64> {
+    spelled::duration(text).map(|nanoseconds| nanoseconds as f64 / 1e9)
+}
+
 /// A time as written, before its unit is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Written {

@@ -40,6 +40,7 @@ mod texts;
 mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde_json::json;
 
@@ -89,6 +90,8 @@ pub struct Suspect {
     pub is_in_response: bool,
     /// Too few groups have shown whether the operations decide the field that differs.
     pub lacks_groups: bool,
+    /// After this time, the group's data may expire although the clocks are not held.
+    pub may_expire_after: Option<Duration>,
 }
 
 fn is_certain(mismatch: &Mismatch<'_>) -> bool {
@@ -140,6 +143,7 @@ impl Dumps {
                 may_be_chance: it.may_be_chance(),
                 may_be_time: it.may_be_time(),
                 lacks_groups: noise.lacks_groups(it),
+                may_expire_after: expiry::time_to_wait(it.group, &self.0),
             })
             .collect();
         for (group, until) in noise.unclear_groups() {
@@ -154,6 +158,7 @@ impl Dumps {
                     may_be_time: false,
                     is_in_response: false,
                     lacks_groups: false,
+                    may_expire_after: None,
                 });
             }
         }
@@ -268,12 +273,14 @@ impl Checker for Dumps {
         let about_field = doubtful
             .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
         let is_valid = report.validity == Validity::Valid;
-        let about_instances = || is_valid.then(|| self.about_further_instances(&noise.ignored))?;
-        let about_unwritten = || doubts::about_unwritten(&noise.ignored);
+        let against_valid = || {
+            let about_expiry = expiry::untested(&self.0).map(doubts::about_expiry);
+            about_expiry.or_else(|| self.about_further_instances(&noise.ignored))
+        };
         if let Some(why) = doubts::about_refusals(&self.0)
             .or(about_field)
-            .or_else(about_unwritten)
-            .or_else(about_instances)
+            .or_else(|| doubts::about_unwritten(&noise.ignored))
+            .or_else(|| is_valid.then(against_valid)?)
         {
             report.doubt(why);
         }
@@ -281,6 +288,9 @@ impl Checker for Dumps {
             SERVED_BY_REFERENCE,
             Vec::from_iter(self.0.served_by_reference()),
         );
+        if !self.0.served_admin.is_empty() {
+            report.figure(SERVED_ADMIN, Vec::from_iter(self.0.served_admin.clone()));
+        }
         report.figure("succeeded", self.0.requests(true));
         report.figure("groups", self.0.groups.len());
         report.figure("compared_with_earlier", compared.with_earlier);

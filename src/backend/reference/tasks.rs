@@ -206,42 +206,40 @@ impl<'a> Tasks<'a> {
         })
     }
 
-    /// Shows whether data expires although the wall clock stands still, or else whether a long
-    /// lifetime without a unit is one in milliseconds.
+    /// Shows whether data expires in real time, also if the wall clock stands still.
     fn of_lifetimes(&mut self, suspects: &[Suspect]) -> Option<Task> {
         let is_settled = self.is_known || self.setting.origin.is_some();
         if is_settled || std::mem::replace(&mut self.has_tried_lifetimes, true) {
             return None;
         }
-        let load = Duration::from_millis(self.setting.time_limit_ms);
-        let held_ns = &self.made.held_ns;
-        let stepped = held_ns
-            .last()
-            .map(|last| Duration::from_nanos(last.abs_diff(held_ns[0])));
-        let pause_for = |group: &Group| {
-            let answered = self.made.groups.get(group)?.answered.iter();
-            let mut operations = answered.map(|(_, operation)| operation);
-            let given = operations
-                .clone()
-                .filter_map(|own| dumps::given_lifetime(&own.text));
-            let shortest = given.min_by(f64::total_cmp);
-            let Some(stepped) = stepped else {
-                let whole = Duration::try_from_secs_f64(shortest?).ok()?;
-                let is_unclear =
-                    whole > load + LIFETIME_PAUSE_MAX && whole / 1000 <= load + TIME_PAUSE;
-                return is_unclear.then(|| whole / 1000 + TIME_PAUSE);
-            };
-            (shortest.is_some() || operations.any(|own| own.needs_clock))
-                .then(|| stepped.max(load).clamp(TIME_PAUSE, LIFETIME_PAUSE_MAX))
-        };
-        let mut groups = groups_of(suspects);
-        groups.retain(|group, _| pause_for(group).is_some());
+        let (mut groups, mut pause) = (BTreeMap::new(), None);
+        for suspect in suspects {
+            let group = Group::from_name(&suspect.group)?;
+            let in_real_time = suspect.may_expire_after.map(|time| time + TIME_PAUSE);
+            let own = in_real_time.or_else(|| self.pause_with_held_clocks(group));
+            let mut until = suspect.until;
+            // The operation whose response differs may remove what would expire.
+            until.operations -= usize::from(suspect.is_in_response && in_real_time.is_some());
+            groups.extend(own.map(|_| (group, Some(until))));
+            pause = pause.max(own);
+        }
         Some(Task {
-            pause_before_repeat: Some(groups.keys().filter_map(pause_for).max()?),
             groups,
+            pause_before_repeat: Some(pause?),
             has_lifetimes: true,
             ..Task::default()
         })
+    }
+
+    /// `None` unless the clocks were held, and the group has a lifetime.
+    fn pause_with_held_clocks(&self, group: Group) -> Option<Duration> {
+        let held_ns = &self.made.held_ns;
+        let stepped = Duration::from_nanos(held_ns.last()?.abs_diff(held_ns[0]));
+        let load = Duration::from_millis(self.setting.time_limit_ms);
+        let mut answered = self.made.groups.get(&group)?.answered.iter();
+        answered
+            .any(|(_, own)| own.needs_clock || dumps::given_lifetime(&own.text).is_some())
+            .then(|| stepped.max(load).clamp(TIME_PAUSE, LIFETIME_PAUSE_MAX))
     }
 
     /// A flag or an order may follow from the seconds in which the operations came.

@@ -11,6 +11,7 @@ use crate::faults::trigger::{Event, FileEvent, Operation, Side};
 use crate::plan::Plan;
 use crate::series::Ran;
 use crate::series::judge::Conditions;
+use crate::series::record::admin_actions;
 use crate::series::reruns::rate::{MEASURED_RUNS, REPEATS_MIN};
 use crate::series::reruns::reliable::{Candidates, Variation};
 use crate::series::reruns::runner::{Reproduction, Reruns, Seeding, StopReason};
@@ -158,7 +159,8 @@ impl Measured {
     }
 }
 
-/// The names of the operations behind a run's first finding, and of the read that shows it.
+/// The names of the operations behind a run's first finding, of the read that shows it, and of the
+/// admin actions, any of which may have caused it.
 fn requests_of_finding(run: &Results) -> BTreeSet<String> {
     let Some(finding) = run
         .report
@@ -174,6 +176,7 @@ fn requests_of_finding(run: &Results) -> BTreeSet<String> {
     operations
         .into_iter()
         .chain(read.map(str::to_owned))
+        .chain(admin_actions(run))
         .collect()
 }
 

@@ -89,13 +89,20 @@ impl Conditions {
             had.files_before_fault = before.cloned().collect();
             (had.files, had.other_files) = (Some(earlier), later);
         }
-        let served = run
-            .report
-            .as_ref()
-            .and_then(|report| report.figures.get(dumps::SERVED_BY_REFERENCE));
-        had.operations = served
-            .and_then(|names| BTreeSet::deserialize(names).ok())
-            .unwrap_or_default();
+        had.operations = &names(run, dumps::SERVED_BY_REFERENCE) | &admin_actions(run);
         had
     }
+}
+
+fn names(run: &Results, figure: &str) -> BTreeSet<String> {
+    let report = run.report.as_ref();
+    let listed = report.and_then(|report| report.figures.get(figure));
+    listed
+        .and_then(|names| BTreeSet::deserialize(names).ok())
+        .unwrap_or_default()
+}
+
+/// The names of those that have succeeded. No reference instance gets them.
+pub(crate) fn admin_actions(run: &Results) -> BTreeSet<String> {
+    names(run, dumps::SERVED_ADMIN)
 }

@@ -74,7 +74,7 @@ fn debugged(text: &str) -> Option<i64> {
 }
 
 /// `1m2.5s` or `40µs`.
-fn duration(mut text: &str) -> Option<i64> {
+pub(super) fn duration(mut text: &str) -> Option<i64> {
     let mut sum: i64 = 0;
     loop {
         let (number, rest) = text.split_at(text.find(char::is_alphabetic)?);

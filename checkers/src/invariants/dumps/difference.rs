@@ -13,6 +13,7 @@ use super::recorded::{Group, Operation};
 use super::responses::{Reads, is_refusal};
 use super::texts;
 use crate::Value;
+use crate::formats::lexicon::names_lifetime;
 use crate::history::json;
 
 #[derive(Debug, Clone)]
@@ -296,6 +297,19 @@ impl<'a> Differ<'a> {
             && self.varies(&found.path, Kind::Value);
         if !self.varies(&found.path, found.kind) {
             return !is_chance;
+        }
+        // No time turns a lifetime into a word such as `never`.
+        let has_digits =
+            |side: Option<&Json>| side?.as_str().map(|text| text.contains(char::is_numeric));
+        if let [Some(one), Some(other)] = found.sides.map(has_digits)
+            && one != other
+            && names_lifetime(if ["", "/body"].contains(&&*found.path) {
+                self.name
+            } else {
+                &found.path
+            })
+        {
+            return !self.ignored.is_choice(self.name);
         }
         self.has_ignored_order
             .set(self.has_ignored_order.get() || found.kind == Kind::Order);

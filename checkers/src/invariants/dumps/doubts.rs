@@ -9,16 +9,20 @@ use super::learned::Ignored;
 use super::mismatch::Mismatch;
 use super::recorded::{Group, Recorded};
 
+const ABOUT_LIFETIMES: &str = "Give lifetimes that outlast the run, or set `clock-steps-ms` and \
+                               list the rules with short ones under `needs-clock`";
+
 /// Why a correct store may differ from itself, so that no difference counts.
 pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Option<String> {
     if expires_in_real_time(recorded, ignored) {
-        let why = if recorded.has_running_clocks {
-            "data expired on a reference instance, so its lifetime seems to be in milliseconds. \
-             Give lifetimes that outlast the run, or list their rules under `needs-clock`"
-        } else {
-            "data expired on a reference instance although its wall clock stood still, so the \
-             store measures lifetimes with another clock; remove `clock-steps-ms` from the grammar"
-        };
+        let why = "data expired on a reference instance although its wall clock stood still, so the \
+                   store measures lifetimes with another clock; remove `clock-steps-ms` from the grammar";
+        if recorded.has_running_clocks {
+            return Some(format!(
+                "data vanished on a reference instance without faults, within a time that its \
+                 request gave. Look for a bug there, unless that is a lifetime. {ABOUT_LIFETIMES}"
+            ));
+        }
         return Some(why.to_owned());
     }
     if let Some(error) = recorded.starts.temporary_error() {
@@ -91,8 +95,8 @@ pub(super) fn about_refusals(recorded: &Recorded) -> Option<String> {
 
 pub(super) fn about_expiry(request: &str) -> String {
     format!(
-        "a group differs, but the lifetime from `{}` may have run out. Give lifetimes that outlast \
-         the run, or list the rules with short ones under `needs-clock`",
+        "the lifetime from `{}` may have run out, so its group cannot be compared. \
+         {ABOUT_LIFETIMES}",
         excerpt(request, 0)
     )
 }

@@ -1,12 +1,15 @@
 //! Recognizes the groups whose data may rightly have expired, because the clocks were not held.
 
+use std::time::Duration;
+
 use super::difference::Difference;
 use super::ignored::Kind;
 use super::learned::Ignored;
 use super::lifetimes::{ROUNDING_SECONDS, seconds_between};
 use super::mismatch::Mismatch;
 use super::names::NO_RESPONSE;
-use super::recorded::{Group, Recorded};
+use super::recorded::{Group, Operation, Recorded};
+use super::responses::has_refusal;
 use super::texts;
 use crate::formats::lexicon::names_lifetime;
 
@@ -14,6 +17,11 @@ use crate::formats::lexicon::names_lifetime;
 const INSTANCE_SECONDS: f64 = 5.0;
 /// A longer word is a value, whose random letters may have a name in them.
 const NAME_BYTES_MAX: usize = 24;
+/// Random letters spell the name of a lifetime in far fewer than one of so many operations.
+const GIVING_ONE_IN: usize = 100;
+/// A lifetime under an unknown name or unit is looked for between these bounds.
+const WAITED_SECONDS_MIN: f64 = 0.1;
+const WAITED_SECONDS_MAX: f64 = 60.0;
 /// A clock fault moves a clock by up to a day.
 const JUMP_SECONDS_MAX: f64 = 86_400.0;
 
@@ -36,13 +44,17 @@ fn is_in_value(request: &str, token: &str) -> bool {
         && token.contains(char::is_lowercase)
 }
 
+fn count(word: &str) -> Option<f64> {
+    let digits = word.trim_end_matches(['m', 's']);
+    digits.parse::<u64>().ok().map(|count| count as f64)
+}
+
 fn in_request(request: &str) -> Option<f64> {
     let tokens = Vec::from_iter(texts::tokens(request));
     let words = Vec::from_iter(tokens.iter().map(|token| token.to_lowercase()));
-    let count = |word: &String| word.trim_end_matches(['m', 's']).parse::<f64>().ok();
     let given = |at: usize| {
         let (name, rest) = (&*words[at], &words[at + 1..]);
-        let is_beside_number = rest.first().and_then(count).is_some();
+        let is_beside_number = rest.first().and_then(|word| count(word)).is_some();
         let is_name = match name {
             "age" => words[..at].last().is_some_and(|word| word == "max"),
             "maxage" | "setex" | "psetex" => true,
@@ -67,13 +79,71 @@ fn in_request(request: &str) -> Option<f64> {
     (0..words.len()).filter_map(given).min_by(f64::total_cmp)
 }
 
+/// The time from a group's first operation to its last dump.
+fn age(group: &Group) -> Option<f64> {
+    seconds_between(group.begin_ns, group.dumps.last()?.end.time)
+}
+
 /// A request of the group whose lifetime may have run out, in the run or on a reference instance.
 fn run_out<'a>(group: &'a Group, recorded: &Recorded) -> Option<&'a str> {
-    let age = seconds_between(group.begin_ns, group.dumps.last()?.end.time)?;
     let jump = if recorded.has_clock_faults { JUMP_SECONDS_MAX } else { 0.0 };
-    let is_short = |seconds: f64| seconds <= age.max(INSTANCE_SECONDS) + jump + ROUNDING_SECONDS;
+    let longest = age(group)?.max(INSTANCE_SECONDS) + jump + ROUNDING_SECONDS;
+    let is_short = |seconds: f64| seconds <= longest;
     let mut requests = group.operations.iter().map(|operation| &*operation.text);
     requests.find(|text| recorded.has_running_clocks && given_lifetime(text).is_some_and(is_short))
+}
+
+/// One of the requests whose lifetimes end within the run, if there are enough. A store that loses
+/// these lifetimes looks just like a reference instance, which is too fast for them.
+pub(super) fn untested(recorded: &Recorded) -> Option<&str> {
+    let groups = recorded
+        .groups
+        .values()
+        .filter(|_| recorded.has_running_clocks);
+    let short = groups.flat_map(|group| {
+        let longest = age(group).unwrap_or_default() + ROUNDING_SECONDS;
+        let served = group.operations.iter().filter(|operation| {
+            (operation.responses.as_ref()).is_some_and(|responses| !has_refusal(responses))
+        });
+        served.filter(move |own| given_lifetime(&own.text).is_some_and(|given| given <= longest))
+    });
+    let short = Vec::from_iter(short);
+    let all: usize = recorded
+        .groups
+        .values()
+        .map(|group| group.operations.len())
+        .sum();
+    let first = short.first().filter(|_| GIVING_ONE_IN * short.len() >= all);
+    first.map(|operation| &*operation.text)
+}
+
+/// How long a reference instance must wait to show whether a number is a lifetime, in seconds or
+/// in milliseconds. Only a number counts that a request names, and that is not stored as data.
+pub(super) fn time_to_wait(group: &Group, recorded: &Recorded) -> Option<Duration> {
+    if !recorded.has_running_clocks || run_out(group, recorded).is_some() {
+        return None;
+    }
+    let longest = (age(group)? + ROUNDING_SECONDS).min(WAITED_SECONDS_MAX);
+    let shown = String::from_iter(group.first_responses().map(|(_, own)| own.to_string()));
+    let mut numbers = Vec::new();
+    for Operation { text, .. } in &group.operations {
+        let tokens = Vec::from_iter(texts::tokens(text));
+        for pair in tokens.windows(2) {
+            let is_named = after(text, pair[0])
+                .trim_start_matches('"')
+                .starts_with([':', '='])
+                && pair[0].chars().all(char::is_alphabetic);
+            let is_data = || shown.contains(&format!("{}\":{}", pair[0], pair[1]));
+            let number = count(pair[1]).filter(|_| is_named && !is_data());
+            numbers.extend(number);
+        }
+        numbers.extend(given_lifetime(text));
+    }
+    let all = numbers
+        .into_iter()
+        .flat_map(|number| [number, number / 1000.0]);
+    let possible = all.filter(|seconds| (WAITED_SECONDS_MIN..=longest).contains(seconds));
+    possible.max_by(f64::total_cmp).map(Duration::from_secs_f64)
 }
 
 /// Takes out the mismatches that expiry may explain, and returns the request behind one of them.

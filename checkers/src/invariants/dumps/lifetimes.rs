@@ -11,9 +11,14 @@ use super::samples::{is_usual, values_at};
 use super::texts::{self, TOKENS_MAX};
 use super::written::{LIFETIME_MIN, number};
 use crate::formats::lexicon::names_lifetime;
+use crate::formats::seconds_in;
 
 /// A store may round a lifetime, or its deadline, by this many seconds.
 pub(super) const ROUNDING_SECONDS: f64 = 1.0;
+/// The pauses of a reference instance take at most so many times as long as that between two dumps.
+const PACE_DROPS: f64 = 4.0;
+/// A few instances show only a part of the range of a random lifetime.
+const JITTER_FACTOR: f64 = 3.0;
 /// Each unit of time has this many of the next smaller one.
 const UNIT_FACTOR: f64 = 1000.0;
 
@@ -25,13 +30,20 @@ pub(super) struct Lifetime {
     drop_max: f64,
     /// The most that it has differed between two instances, as through their pace.
     spread_max: f64,
+    /// The largest share of it that no pace explains. A store may lengthen lifetimes at random.
+    jitter_max: f64,
+}
+
+/// A number, or a length of time such as `49m3s`.
+fn as_whole(value: &Json) -> Option<f64> {
+    number(value).or_else(|| seconds_in(value.as_str().filter(|text| !text.is_empty())?))
 }
 
 /// The numbers at a path, also within texts, in ascending order. Each has the value that holds it.
 fn numbers<'v>(response: &'v Json, path: &str) -> Vec<(f64, &'v Json)> {
     let mut found = Vec::new();
     for (_, value) in values_at(response, path) {
-        if let Some(whole) = number(value) {
+        if let Some(whole) = as_whole(value) {
             found.push((whole, value));
         } else if let Some(text) = value.as_str() {
             let tokens = texts::tokens(text).take(TOKENS_MAX);
@@ -43,15 +55,16 @@ fn numbers<'v>(response: &'v Json, path: &str) -> Vec<(f64, &'v Json)> {
     found
 }
 
-/// The numbers in the same places of two dumps.
-fn pairs(dumps: [&Reads; 2], read: &str, path: &str) -> Vec<[f64; 2]> {
-    let [one, other] = dumps.map(|reads| {
-        let response = response_to(reads, read);
-        response.map_or_else(Vec::new, |response| numbers(response, path))
-    });
+/// The numbers in the same places of two responses.
+fn pairs_in(responses: [Option<&Json>; 2], path: &str) -> Vec<[f64; 2]> {
+    let [one, other] = responses.map(|own| own.map_or_else(Vec::new, |own| numbers(own, path)));
     let all = one.iter().zip(&other).filter(|_| one.len() == other.len());
     all.map(|((first, _), (second, _))| [*first, *second])
         .collect()
+}
+
+fn pairs(dumps: [&Reads; 2], read: &str, path: &str) -> Vec<[f64; 2]> {
+    pairs_in(dumps.map(|reads| response_to(reads, read)), path)
 }
 
 /// The distance between two numbers, unless it is too large for time alone.
@@ -67,7 +80,8 @@ impl Lifetime {
     /// `None` unless the field in the response to this read is a lifetime.
     pub fn of(recorded: &Recorded, read: &str, path: String) -> Option<Lifetime> {
         let is_named = names_lifetime(read) || names_lifetime(&path);
-        let (mut drop_max, mut spread_max, mut drops, mut written) = (0.0_f64, 0.0_f64, 0, 0);
+        let (mut drop_max, mut drops, mut written) = (0.0_f64, 0, 0);
+        let mut of_instances = Vec::new();
         for group in recorded.groups.values() {
             for instance in &group.instances {
                 let repeated = instance.repeated_dumps();
@@ -82,15 +96,23 @@ impl Lifetime {
                 }
                 for (position, reads) in &instance.dumps {
                     let first = group.instances[0].dump_at(*position).into_iter();
-                    let all = first.flat_map(|first| pairs([first, reads], read, &path));
-                    spread_max = all.map(small_distance).fold(spread_max, f64::max);
+                    of_instances.extend(first.flat_map(|first| pairs([first, reads], read, &path)));
+                }
+                // The response to an operation may have the same field.
+                let responses = group.instances[0].responses.iter().zip(&instance.responses);
+                for (first, own) in responses.filter(|_| names_lifetime(&path)) {
+                    of_instances.extend(pairs_in([Some(first), Some(own)], &path));
                 }
             }
         }
-        (drop_max > 0.0 && is_usual(written, drops)).then_some(Lifetime {
+        let spreads = of_instances.iter().map(|pair| small_distance(*pair));
+        let jitter =
+            |pair: &[f64; 2]| (small_distance(*pair) - PACE_DROPS * drop_max) / pair[0].max(1.0);
+        (drop_max > 0.0 && is_usual(written, drops)).then(|| Lifetime {
             path,
             drop_max,
-            spread_max,
+            spread_max: spreads.fold(0.0, f64::max),
+            jitter_max: of_instances.iter().map(jitter).fold(0.0, f64::max),
         })
     }
 
@@ -106,9 +128,11 @@ impl Lifetime {
         let allowed = (age + 2.0 * ROUNDING_SECONDS) * self.drop_max + 2.0 * self.spread_max;
         let [expected, found] = responses.map(|response| numbers(response, &self.path));
         let is_alone =
-            |all: &[(f64, &Json)]| matches!(all, [(_, value)] if number(value).is_some());
+            |all: &[(f64, &Json)]| matches!(all, [(_, value)] if as_whole(value).is_some());
         let are_alone = is_alone(&expected) && is_alone(&found);
+        let jitter = if is_one_node { 0.0 } else { JITTER_FACTOR * self.jitter_max };
         let is_lost = |(own, _): &(f64, &Json)| {
+            let allowed = allowed + jitter * own;
             (are_alone || is_one_node && group.has_little_more_than(*own))
                 && found.iter().all(|(other, _)| (own - other).abs() > allowed)
         };

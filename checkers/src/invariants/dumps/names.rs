@@ -27,6 +27,8 @@ pub const GROUP: &str = "{group}";
 
 /// The figure with the names of the operations and reads that work without faults.
 pub const SERVED_BY_REFERENCE: &str = "served_by_reference";
+/// The figure with the names of the admin actions that have succeeded in the run.
+pub const SERVED_ADMIN: &str = "served_admin";
 
 pub const CHANGED: &str = "changed-dump";
 pub const REPLICAS_DIFFER: &str = "replicas-differ";

@@ -123,6 +123,7 @@ pub(super) struct Recorded {
     invoked: FxHashMap<Process, Invocation>,
     /// Whether each kind of operation has ever succeeded.
     successes: BTreeMap<String, bool>,
+    pub served_admin: BTreeSet<String>,
     responses: Responses,
 }
 
@@ -178,8 +179,9 @@ impl Recorded {
         } else {
             op.f.to_string()
         };
-        *self.successes.entry(kind).or_default() |=
-            responses.as_ref().is_some_and(|it| !has_refusal(it));
+        let is_served = responses.as_ref().is_some_and(|own| !has_refusal(own));
+        (self.served_admin).extend((is_served && op.f == ADMIN).then(|| kind.clone()));
+        *self.successes.entry(kind).or_default() |= is_served;
         if let Some(group) = self.groups.get_mut(name).filter(|_| op.f != ADMIN) {
             group.is_busy = false;
             group.is_closed |= op.kind != OpType::Fail && group.unknown().is_some();
