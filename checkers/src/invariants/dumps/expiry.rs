@@ -12,6 +12,7 @@ use super::recorded::{Group, Operation, Recorded};
 use super::responses::has_refusal;
 use super::texts;
 use crate::formats::lexicon::names_lifetime;
+use crate::formats::seconds_in;
 
 /// A reference instance may pause so long between a group's operations and its dumps.
 const INSTANCE_SECONDS: f64 = 5.0;
@@ -44,9 +45,34 @@ fn is_in_value(request: &str, token: &str) -> bool {
         && token.contains(char::is_lowercase)
 }
 
+/// A number, or the seconds in a time such as `5m`.
 fn count(word: &str) -> Option<f64> {
-    let digits = word.trim_end_matches(['m', 's']);
-    digits.parse::<u64>().ok().map(|count| count as f64)
+    let whole = word.parse::<u64>().ok();
+    whole.map(|count| count as f64).or_else(|| seconds_in(word))
+}
+
+/// The seconds in the unit that a word such as `ms` or `ttlms` names.
+fn unit_of(word: &str) -> Option<f64> {
+    let units = [
+        ("ms", 0.001),
+        ("millis", 0.001),
+        ("milliseconds", 0.001),
+        ("minutes", 60.0),
+        ("hours", 3600.0),
+        ("days", 86_400.0),
+    ];
+    let mut all = units.into_iter();
+    all.find_map(|(unit, seconds)| {
+        let before = word.strip_suffix(unit)?;
+        (before.is_empty() || names_lifetime(before)).then_some(seconds)
+    })
+}
+
+fn is_group(word: &str) -> bool {
+    let digits = word
+        .strip_prefix('g')
+        .filter(|rest| rest.parse::<u32>().is_ok());
+    digits.is_some() || word == "group"
 }
 
 fn in_request(request: &str) -> Option<f64> {
@@ -67,14 +93,30 @@ fn in_request(request: &str) -> Option<f64> {
         if !is_name || is_in_value(request, tokens[at]) {
             return None;
         }
-        let is_unit = |word: &String| word.ends_with("ms") || word.contains("milli");
-        let is_ms = ["px", "psetex"].contains(&name)
-            || name.ends_with("pexpire")
-            || words[at..].iter().take(2).any(is_unit);
-        let (place, whole) = (at + 1..words.len()).find_map(|at| Some((at, count(&words[at])?)))?;
+        // A key such as `g000001:2` may come first.
+        let is_in_key = |at: usize| {
+            is_group(&words[at - 1])
+                && !after(request, tokens[at - 1])
+                    .trim_start_matches('}')
+                    .starts_with([' ', '"'])
+        };
+        let mut later = (at + 1..words.len()).take_while(|at| words[*at] != "null");
+        let (place, whole) =
+            later.find_map(|at| Some((at, count(&words[at]).filter(|_| !is_in_key(at))?)))?;
+        let rest = after(request, tokens[place]);
+        let is_negative =
+            request[..request.len() - rest.len() - tokens[place].len()].ends_with('-');
+        let in_name =
+            (["px", "psetex"].contains(&name) || name.ends_with("pexpire")).then_some(0.001);
+        let unit = in_name.or_else(|| {
+            words[at..place]
+                .iter()
+                .take(2)
+                .find_map(|word| unit_of(word))
+        });
         // Any fraction is taken for a half.
-        let count = whole + if after(request, tokens[place]).starts_with('.') { 0.5 } else { 0.0 };
-        (count > 0.0).then_some(if is_ms { count / 1000.0 } else { count })
+        let count = whole + if rest.starts_with('.') { 0.5 } else { 0.0 };
+        (count > 0.0 && !is_negative).then_some(count * unit.unwrap_or(1.0))
     };
     (0..words.len()).filter_map(given).min_by(f64::total_cmp)
 }
@@ -175,6 +217,15 @@ mod tests {
             (r#"PUT /a {"n": 7, "ttl_ms": 500}"#, Some(0.5)),
             ("PUT /kv/g000001?ttl=0.5 7", Some(0.5)),
             (r#"PUT /a {"ttlMillis": 500}"#, Some(0.5)),
+            ("PUT /kv/g000001?ttl=-1 7", None),
+            (r#"PUT /a {"ttl": null, "n": 7}"#, None),
+            ("PUT /kv/g000001?ttl=10m 7", Some(600.0)),
+            ("PUT /kv/g000001?ttl=1h 7", Some(3600.0)),
+            ("PUT /kv/g000001?ttl=500ms 7", Some(0.5)),
+            ("PUT /kv/g000001?ttl_days=1 7", Some(86_400.0)),
+            ("EXPIRE g000001:1 3600", Some(3600.0)),
+            ("EXPIRE {group} 3", Some(3.0)),
+            ("GET /ttl/{group}/1", None),
             ("EXPIRE g000001:a 3", Some(3.0)),
             ("SET g000001 7 PX 2000", Some(2.0)),
             ("PSETEX g000001:a 2000 7", Some(2.0)),

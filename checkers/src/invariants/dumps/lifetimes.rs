@@ -91,7 +91,10 @@ impl Lifetime {
                     } else if later < earlier {
                         drop_max = drop_max.max(small_distance([earlier, later]));
                         drops += 1;
-                        written += usize::from(is_named || group.has_little_more_than(earlier));
+                        written += usize::from(
+                            is_named
+                                || earlier >= LIFETIME_MIN && group.has_little_more_than(earlier),
+                        );
                     }
                 }
                 for (position, reads) in &instance.dumps {
