@@ -43,6 +43,7 @@ pub const TESTS: &[Test] = tests![
     a_short_lifetime_that_is_lost_does_not_pass,
     a_lifetime_may_be_a_text_and_a_little_random,
     a_case_needs_its_admin_action,
+    a_flag_that_reads_sometimes_lose_does_not_pass_a_short_run,
     an_operation_must_work_again_after_a_restart,
     another_build_is_the_reference,
     an_operation_is_atomic_in_each_crash_state,
@@ -288,6 +289,14 @@ fn a_lifetime_may_be_a_text_and_a_little_random() -> Outcome {
     );
     let losing = until_failed(&lab, &["--with=bug=forgets-lifetimes", KILLS]);
     expect(&losing, 1, "`ttl` in the response");
+    Ok(())
+}
+
+fn a_flag_that_reads_sometimes_lose_does_not_pass_a_short_run() -> Outcome {
+    let lab =
+        with_fields(r#""locked": note["locked"] and (READS.update([key]) or READS[key] < 2)"#)?;
+    let ended = until_failed(&lab, &["--rate=40", "--seed=1", KILLS]);
+    expect(&ended, 2, r#"{ request = "*", field = "locked" }"#);
     Ok(())
 }
 

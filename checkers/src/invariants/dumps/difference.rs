@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json};
 
 use super::ignored::{Ignore, Kind, Only, Scope, matches, with_ancestors};
 use super::learned::Ignored;
-use super::names::{ERROR, GROUP};
+use super::names::{ERROR, GROUP, names_field};
 use super::recorded::{Group, Operation};
 use super::responses::{Reads, is_refusal};
 use super::texts;
@@ -303,11 +303,7 @@ impl<'a> Differ<'a> {
             |side: Option<&Json>| side?.as_str().map(|text| text.contains(char::is_numeric));
         if let [Some(one), Some(other)] = found.sides.map(has_digits)
             && one != other
-            && names_lifetime(if ["", "/body"].contains(&&*found.path) {
-                self.name
-            } else {
-                &found.path
-            })
+            && names_lifetime(if names_field(&found.path) { &found.path } else { self.name })
         {
             return !self.ignored.is_choice(self.name);
         }

@@ -7,6 +7,7 @@ use super::ids;
 use super::ignored::{Ignore, Kind, Only, Scope};
 use super::learned::Ignored;
 use super::mismatch::Mismatch;
+use super::names::names_field;
 use super::recorded::{Group, Recorded};
 
 const ABOUT_LIFETIMES: &str = "Give lifetimes that outlast the run, or set `clock-steps-ms` and \
@@ -151,6 +152,7 @@ pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Re
     let ignore = match path.rsplit_once('/') {
         // Each read of the data has its lifetime.
         Some((_, name)) if doubt == Doubt::IsRenewed => in_all(name),
+        Some(_) if doubt == Doubt::FollowsOperations && names_field(path) => in_all(&path[1..]),
         _ => Ignore {
             request: if is_read { request.to_owned() } else { request.replace(' ', "*") + "*" },
             field: path.strip_prefix('/').map(str::to_owned),

@@ -24,6 +24,8 @@ pub(super) struct Field<'a> {
     pub has_columns: bool,
     /// The store's value and that of the first reference instance.
     pairs: Vec<[&'a Json; 2]>,
+    /// The same of two unrelated groups. One process has made both, so they agree more by chance.
+    unrelated_pairs: Vec<[&'a Json; 2]>,
     /// The number of values that a request has given to a field of this name.
     given: usize,
 }
@@ -32,7 +34,21 @@ pub(super) struct Field<'a> {
 #[derive(Default)]
 pub(super) struct Fields<'a>(BTreeMap<String, Field<'a>>);
 
-impl Field<'_> {
+impl<'a> Field<'a> {
+    fn add(&mut self, name: &str, sample: Sample<'a>) {
+        let (group, own) = (sample.group, sample.own);
+        let text = text_of(own).unwrap_or_default();
+        (self.origins).add(sample, &text, group.has_written_items(own));
+        self.given += usize::from(!name.is_empty() && group.has_given(name, own));
+        // Zero and negative numbers often stand for "none", on which any two stores agree.
+        // A written word is compared in any case.
+        if number(own).is_none_or(|value| value > 0.0) && !group.has_word_in(own) {
+            let pairs =
+                if sample.is_unrelated { &mut self.unrelated_pairs } else { &mut self.pairs };
+            pairs.extend(sample.expected.map(|expected| [own, expected]));
+        }
+    }
+
     pub fn holds_written_values(&self) -> bool {
         self.given > 0 && 100 * self.given >= GIVEN_PERCENT_MIN * self.origins.count
             || self.origins.are_written()
@@ -40,34 +56,42 @@ impl Field<'_> {
 
     /// Whether the reference instance has one value for all of many groups, as with a boot id.
     pub fn is_constant(&self) -> bool {
-        self.pairs.len() >= CONSTANT_SAMPLES_MIN
-            && self
-                .pairs
-                .windows(2)
-                .all(|pairs| pairs[0][1] == pairs[1][1])
+        let is_alike =
+            |pairs: &[[&Json; 2]]| pairs.iter().all(|[_, expected]| *expected == pairs[0][1]);
+        self.pairs.len() + self.unrelated_pairs.len() >= CONSTANT_SAMPLES_MIN
+            && is_alike(&self.pairs)
+            && is_alike(&self.unrelated_pairs)
     }
 
     /// Whether the operations decide its value, as they do that of a counter.
     pub fn follows_operations(&self) -> bool {
-        let mut counts = BTreeMap::<String, [f64; 2]>::new();
-        for pair in &self.pairs {
-            for (side, value) in pair.iter().enumerate() {
-                counts.entry(value.to_string()).or_default()[side] += 1.0;
-            }
-        }
-        let total = self.pairs.len() as f64;
-        let by_chance: f64 = counts
-            .values()
-            .map(|[own, other]| own * other / total)
-            .sum();
-        let agreements = self
-            .pairs
-            .iter()
-            .filter(|[own, other]| own == other)
-            .count();
-        is_beyond_chance(agreements, by_chance, by_chance * (1.0 - by_chance / total))
-            && !self.origins.may_be_lifetimes()
+        Field::follow_operations([self].into_iter())
     }
+
+    /// The same for one field in the responses to several requests, which is more evidence.
+    pub fn follow_operations<'f>(all: impl Iterator<Item = &'f Field<'f>>) -> bool {
+        let (mut agreements, mut by_chance, mut variance) = (0, 0.0, 0.0);
+        let fields = all.filter(|field| !field.origins.may_be_lifetimes());
+        let all_pairs = fields.flat_map(|field| [&field.pairs, &field.unrelated_pairs]);
+        for pairs in all_pairs.filter(|pairs| !pairs.is_empty()) {
+            let expected = agreements_by_chance(pairs);
+            agreements += pairs.iter().filter(|[own, other]| own == other).count();
+            by_chance += expected;
+            variance += expected * (1.0 - expected / pairs.len() as f64);
+        }
+        is_beyond_chance(agreements, by_chance, variance)
+    }
+}
+
+fn agreements_by_chance(pairs: &[[&Json; 2]]) -> f64 {
+    let mut counts = BTreeMap::<String, [f64; 2]>::new();
+    for pair in pairs {
+        for (side, value) in pair.iter().enumerate() {
+            counts.entry(value.to_string()).or_default()[side] += 1.0;
+        }
+    }
+    let products = counts.values().map(|[own, other]| own * other);
+    products.sum::<f64>() / pairs.len() as f64
 }
 
 impl<'a> Fields<'a> {
@@ -131,19 +155,10 @@ impl<'a> Fields<'a> {
             }
             _ if text_of(own).is_none() && !own.is_boolean() => {}
             _ => {
-                let field = self.0.entry(path.to_owned()).or_default();
-                let text = text_of(own).unwrap_or_default();
-                field
-                    .origins
-                    .add(sample, &text, group.has_written_items(own));
-                field.has_columns |= is_column;
                 let name = path.rsplit('/').next().unwrap_or_default();
-                field.given += usize::from(!name.is_empty() && group.has_given(name, own));
-                // Zero and negative numbers often stand for "none", on which any two stores agree.
-                // A written word is compared in any case.
-                if number(own).is_none_or(|value| value > 0.0) && !group.has_word_in(own) {
-                    field.pairs.extend(expected.map(|expected| [own, expected]));
-                }
+                let field = self.0.entry(path.to_owned()).or_default();
+                field.has_columns |= is_column;
+                field.add(name, sample);
             }
         }
     }

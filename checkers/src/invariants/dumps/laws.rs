@@ -404,8 +404,8 @@ proptest! {
     #![proptest_config(config())]
 
     #[test]
-    fn harmless_variation_never_gives_a_violation(model in model(&[None])) {
-        let report = model.report();
+    fn harmless_variation_never_gives_a_violation(model in model(&[None]), groups in 4..=GROUPS) {
+        let report = Model { groups, ..model }.report();
         prop_assert_eq!(report.validity, Validity::Valid, "{:?} {:?}", report.unknown, report.findings.first());
     }
 

@@ -83,6 +83,7 @@ impl<'a> Ignored<'a> {
             .is_some()
     }
 
+    /// Each field comes once before any comes again, since a warning shows only the first entries.
     pub fn learned(&self) -> Vec<String> {
         let text = |(name, path, kind, scope): &(&str, String, Kind, Scope)| {
             let order = match kind {
@@ -102,8 +103,14 @@ impl<'a> Ignored<'a> {
             };
             format!("{order}{field}`{name}`{scope}")
         };
-        BTreeSet::from_iter(self.learned.iter().map(text))
+        let all = BTreeMap::from_iter(self.learned.iter().map(|own| (text(own), &own.1)));
+        let mut seen = BTreeSet::new();
+        let (first, others): (Vec<_>, _) =
+            all.into_iter().partition(|(_, path)| seen.insert(*path));
+        first
             .into_iter()
+            .chain(others)
+            .map(|(text, _)| text)
             .collect()
     }
 }

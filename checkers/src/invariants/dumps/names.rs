@@ -41,6 +41,11 @@ pub const BEFORE_FIELD: &str = " @ ";
 
 const WORDS_MAX: usize = 4;
 
+/// Whether a path leads into a response, and not only to all of it or of its body.
+pub(super) fn names_field(path: &str) -> bool {
+    !["", "/body"].contains(&path)
+}
+
 /// A short name for requests like this one.
 pub fn first_words(request: &str) -> String {
     let request = request.replace(GROUP, " ");

@@ -188,14 +188,14 @@ impl Parts {
         }
     }
 
-    /// Whether a place that holds no written values mostly follows the operations, but not always.
+    /// Whether a place that is not compared exactly mostly follows the operations, but not always.
     pub fn has_unsteady_place(&self) -> bool {
         self.places.iter().any(|((_, pattern), place)| {
             matches!(pattern, Pattern::Exact(..))
                 && 2 * place.as_data > place.compared
                 && place.follows_operations()
                 && place.agreed < place.compared
-                && !place.holds_written_values()
+                && (!place.holds_written_values() || place.origins.may_run_down())
                 && !place.origins.may_be_lifetimes()
         })
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::instance::Instance;
 use super::recorded::{Group, Recorded};
 use super::responses::{is_refusal, response_to};
 use super::written::{LIFETIME_MIN, is_word};
@@ -27,6 +26,8 @@ pub(super) struct Sample<'a> {
     pub expected: Option<&'a Json>,
     /// Whether a lifetime would have counted down since the group's last operation.
     pub is_old: bool,
+    /// Whether both responses are from one reference instance, for two unrelated groups.
+    pub is_unrelated: bool,
 }
 
 /// Why an order or a choice varies.
@@ -121,6 +122,11 @@ impl Origins {
         self.old >= DISTINCT_VALUES_MIN && is_usual(self.old_and_written, self.old)
     }
 
+    /// Whether enough time has passed for that, and they have not.
+    pub fn may_run_down(&self) -> bool {
+        self.old >= DISTINCT_VALUES_MIN && !self.stand_still()
+    }
+
     pub fn may_be_lifetimes(&self) -> bool {
         let have_run_down = self.old < DISTINCT_VALUES_MIN || 4 * self.old_and_written < self.old;
         (self.largest.1
@@ -155,6 +161,7 @@ impl Recorded {
                     own,
                     expected: responses.and_then(|all| Some(&**all.get(at)?)),
                     is_old: false,
+                    is_unrelated: false,
                 }));
             }
         }
@@ -176,24 +183,29 @@ impl Recorded {
             else {
                 continue;
             };
-            let responses = own.responses.iter().zip(&expected.responses);
-            let answered = group.operations.iter().zip(responses);
-            let named = answered.filter(|(operation, _)| operation.name == name);
-            all.extend(named.map(|(_, (own, expected))| Sample {
+            let sample = |own, expected, is_old| Sample {
                 group,
                 own,
-                expected: Some(expected),
-                is_old: false,
-            }));
-            let last = |instance: &'a Instance| response_to(&instance.dumps.last()?.1, name);
-            all.extend(last(own).map(|response| Sample {
-                group,
-                own: response,
-                expected: last(expected),
-                is_old: own.dumps.len() > 1 && !self.has_held_clocks(),
-            }));
+                expected,
+                is_old,
+                is_unrelated: true,
+            };
+            let responses = own.responses.iter().zip(&expected.responses);
+            for (operation, (own, expected)) in group.operations.iter().zip(responses) {
+                if operation.name == name {
+                    all.push((0, sample(&**own, Some(&**expected), false)));
+                }
+            }
+            let expected = (expected.dumps.first()).and_then(|(_, reads)| response_to(reads, name));
+            for (round, (_, reads)) in own.dumps.iter().enumerate() {
+                let is_old = round > 0 && !self.has_held_clocks();
+                let own = response_to(reads, name);
+                all.extend(own.map(|own| (round, sample(own, expected, is_old))));
+            }
         }
-        all
+        // The sample before a dump shows what is alike by chance, so it must be another group's.
+        all.sort_by_key(|(round, _)| *round);
+        all.into_iter().map(|(_, sample)| sample).collect()
     }
 
     fn sample_of_dump<'a>(&self, group: &'a Group, read: &str) -> Option<Sample<'a>> {
@@ -215,6 +227,7 @@ impl Recorded {
             own: response_to(&dump.reads, read)?,
             expected: expected.and_then(|reads| response_to(reads, read)),
             is_old: age_ns >= Some(OLD_NS_MIN) && !self.has_held_clocks(),
+            is_unrelated: false,
         })
     }
 }

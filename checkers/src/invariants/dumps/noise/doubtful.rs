@@ -9,7 +9,7 @@ use crate::dumps::doubts::Doubt;
 use crate::dumps::fields::{CONSTANT_SAMPLES_MIN, Field};
 use crate::dumps::ignored::Kind;
 use crate::dumps::instance::Position;
-use crate::dumps::names::GROUP;
+use crate::dumps::names::{GROUP, names_field};
 use crate::dumps::orders::Orders;
 use crate::dumps::recorded::Group;
 use crate::dumps::samples::{DISTINCT_VALUES_MIN, Variation};
@@ -112,7 +112,8 @@ impl<'a> Noise<'a> {
         let follows = self
             .fields(name)
             .get(path)
-            .is_some_and(Field::follows_operations)
+            .is_some_and(Field::follows_operations);
+        let follows = (follows || self.follows_in_all_requests(path))
             && !(path.contains('/') && self.ignored.has_lifetime(path));
         let (_, parts) = self.ignored.parts(name).find(|(own, _)| *own == path)?;
         if !only_grows && (follows || parts.has_unsteady_place()) {
@@ -121,6 +122,24 @@ impl<'a> Noise<'a> {
         let is_encoded = self.recorded.is_read(name)
             && (parts.has_encoded_data() || parts.has_long_tokens() && !self.shows_values());
         is_encoded.then_some(Doubt::IsEncoded)
+    }
+
+    /// A short run has too few responses to each single request. Only a field that one node changes
+    /// by itself is judged so, and no count of reads, since the dumps change that.
+    fn follows_in_all_requests(&mut self, path: &str) -> bool {
+        let mut changing = self.grows.iter().filter(|((_, own), _)| own == path);
+        if changing.all(|(_, only_grows)| *only_grows) || !names_field(path) {
+            return false;
+        }
+        let recorded = self.recorded;
+        let groups = recorded.groups.values().chain(&recorded.unrelated);
+        let names = groups
+            .flat_map(Group::first_responses)
+            .map(|(name, _)| name);
+        for name in BTreeSet::from_iter(names) {
+            self.fields(name);
+        }
+        Field::follow_operations(self.fields.values().filter_map(|fields| fields.get(path)))
     }
 
     /// Whether the compared parts of the dumps show more than which data exists, if there is more.
