@@ -1,6 +1,7 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
 mod advice;
+mod durations;
 mod evidence;
 mod forms;
 mod guesses;
@@ -12,6 +13,7 @@ mod outcomes;
 mod own_runs;
 mod readings;
 mod refusals;
+mod structs;
 mod unused;
 mod wrapped;
 

@@ -8,9 +8,12 @@
 
 mod calls;
 mod clock;
+mod creations;
 mod damaged;
 mod data;
+mod durations;
 mod failures;
+mod flags;
 mod functions;
 mod guesses;
 mod habits;
@@ -49,6 +52,7 @@ use crate::history::{Op, OpType, Process, Value};
 use calls::{Call, Calls};
 use clock::Clock;
 use data::Data;
+use durations::Durations;
 use habits::Habits;
 use impossible::Impossible;
 use leftovers::Gaps;
@@ -183,7 +187,13 @@ impl Layout {
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));
         lifetimes::refuse((&table, &roles), &calls, &clock)?;
-        let habits = habits::of(&table, &roles, &calls);
+        let durations = Durations::of((&table, &roles), &calls, &clock);
+        if let Some(durations) = &durations {
+            (guesses.rivals).extend(durations.rivals((&table, &roles), &clock)?);
+        }
+        let mut habits = habits::of(&table, &roles, &calls);
+        flags::assign((&table, &roles), &calls, &mut habits, guesses);
+        creations::find((&table, &roles), &calls, &mut habits, guesses);
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
             if habits.may_answer_totals() {
                 function.with_total(&table.map, guesses);
@@ -193,7 +203,7 @@ impl Layout {
             habits,
             zeros: Zeros::default(),
             impossible: Impossible::default(),
-            events: Sequence::of(&table, &roles, &clock, &mut calls)?,
+            events: Sequence::of((&table, &roles), &clock, durations, &mut calls)?,
             table,
             roles,
             calls,
@@ -277,6 +287,7 @@ impl Layout {
     fn gaps(&self) -> Settled<Gaps> {
         let data = self.data();
         let (mut bare_write, mut has_argument, mut has_result) = (None, false, false);
+        let mut has_data = self.roles.has(Role::Result) || self.roles.are_standard;
         for call in &self.calls.all {
             data.key(call)?;
             let argument = data.argument(call)?;
@@ -287,7 +298,10 @@ impl Layout {
                     bare_write = bare_write.or(call.rows().next())
                 }
                 Usage::Writes => has_argument = true,
-                Usage::Reads => has_result |= !result.is_nil(),
+                Usage::Reads => {
+                    has_result |= !result.is_nil();
+                    has_data |= !lexicon::is_zero(&result);
+                }
                 _ => {}
             }
         }
@@ -296,6 +310,7 @@ impl Layout {
         Ok(Gaps {
             argument: bare_write.filter(|_| !has_argument),
             result: !has_result,
+            data: !has_result || !has_data,
         })
     }
 

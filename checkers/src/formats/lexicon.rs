@@ -6,6 +6,7 @@
 mod answer;
 pub(crate) mod bank;
 mod clients;
+mod functions;
 
 use std::sync::LazyLock;
 
@@ -17,6 +18,8 @@ use crate::history::{OpType, Value};
 pub(super) use answer::Answer;
 pub(crate) use clients::process;
 pub(super) use clients::{is_client, numbered};
+pub(crate) use functions::{Usage, is_removal};
+pub(super) use functions::{is_answering_write, may_count, names_removal};
 
 /// Normalizes a name by lowercasing it and removing word separators.
 pub(crate) fn plain(name: &str) -> SmolStr {
@@ -218,7 +221,8 @@ pub(super) fn is_incidental(name: &str) -> bool {
                         leader term region zone trace stacktrace stack backtrace level logger \
                         seq seqno sequence index idx i line attempt attempts retries retry \
                         comment note notes description debug meta uuid consistency isolation \
-                        cached via gateway upstream backend proxy pod coordinator";
+                        cached via gateway upstream backend proxy pod coordinator retried tries \
+                        redirects hops forwarded";
     const IDS: &str = "op operation call request req trace span run test event msg message \
                        node server replica leader correlation seq sequence";
     let mut words = words(name);
@@ -230,10 +234,6 @@ pub(super) fn is_incidental(name: &str) -> bool {
     }
 }
 
-pub(crate) fn is_removal(f: &str) -> bool {
-    lists("delete del remove", f)
-}
-
 /// Whether a name, or a part of it, says how long data lasts.
 pub(crate) fn names_lifetime(text: &str) -> bool {
     let text = text.to_lowercase();
@@ -241,6 +241,11 @@ pub(crate) fn names_lifetime(text: &str) -> bool {
     words.any(|word| word.starts_with("ttl") || word.ends_with("ttl"))
         || text.contains("expir")
         || text.contains("lifetime")
+}
+
+/// Whether a field with this name holds the time that something took.
+pub(crate) fn names_duration(name: &str) -> bool {
+    Role::Duration.fits(name)
 }
 
 /// Whether a field with this name holds the reading of a clock.
@@ -420,73 +425,6 @@ pub(super) fn outcome(transaction: &Value) -> OpType {
         Some(Meaning::No | Meaning::Fail) => OpType::Fail,
         Some(_) => OpType::Info,
     }
-}
-
-/// What the calls of a function take and return.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Usage {
-    /// Takes nothing, and returns a value.
-    Reads,
-    /// Takes a value, and returns nothing.
-    Writes,
-    /// May take a value, and may return what it did.
-    Updates,
-    /// Takes an old and a new value, and may be declined.
-    Swaps,
-    /// May be declined.
-    Tries,
-    /// Takes an element, and returns whether it is there.
-    Asks,
-    Other,
-}
-
-impl Usage {
-    /// Returns `None` for an unknown function.
-    pub fn of(f: &str) -> Option<Usage> {
-        const FUNCTIONS: [(Usage, &str); 7] = [
-            (
-                Usage::Reads,
-                "read get r load fetch lookup select readall members list balance dequeue deq pop \
-                 take poll consume receive recv drain deletemin generate nextid",
-            ),
-            (
-                Usage::Writes,
-                "write put set w store update enqueue enq push offer produce publish",
-            ),
-            (
-                Usage::Updates,
-                "add append insert delete del remove inc incr incrby increment dec decr decrby \
-                 decrement broadcast credit debit deposit withdraw release unlock transfer",
-            ),
-            (
-                Usage::Swaps,
-                "cas compareandset compareandswap compareexchange",
-            ),
-            (Usage::Tries, "acquire lock trylock txn"),
-            (Usage::Asks, "contains"),
-            (
-                Usage::Other,
-                "echo send getandset getset getandput swap getandappend appendandget",
-            ),
-        ];
-        static KNOWN: LazyLock<FxHashMap<&str, Usage>> = LazyLock::new(|| indexed(&FUNCTIONS));
-        KNOWN.get(f).or_else(|| KNOWN.get(&*plain(f))).copied()
-    }
-}
-
-/// Whether a function changes a value, and answers with what it was or became.
-pub(super) fn is_answering_write(f: &str) -> bool {
-    lists(
-        "getandset getset getandput swap getandappend appendandget",
-        &plain(f),
-    )
-}
-
-/// Whether a function may change a counter. A part of its name is enough, as in `fetchadd`, because
-/// the reading in which it does not is checked too.
-pub(super) fn may_count(f: &str) -> bool {
-    let (f, parts) = (plain(f), "add faa inc dec sub credit debit");
-    parts.split(' ').any(|part| f.contains(part))
 }
 
 /// Whether a field with this name holds the text of a status.

@@ -78,6 +78,11 @@ pub(super) struct Word {
 
 /// Stands for every word without an entry of its own.
 pub(super) const ANY: &str = "*";
+/// The meaning of a status by which a write says that its key did not exist.
+pub(super) const CREATED: &str = "created";
+/// The values of the entry `duration:=`.
+pub(super) const EXACT: &str = "exact";
+pub(super) const ROUNDED: &str = "rounded";
 /// These three names refer to the parts of an operation, wherever the file keeps them.
 const PARTS: [&str; 3] = ["f", "result", "error"];
 

@@ -17,6 +17,8 @@ pub(super) const UNITS: [(&str, i64); 4] = [
 pub(super) const PER_NANOSECOND: i128 = 1_000_000_000;
 
 pub(super) const HOUR_NS: i64 = 3_600_000_000_000;
+/// In seconds since 1970.
+pub(super) const YEAR_2010: i64 = 1_262_304_000;
 
 /// Strips a unit suffix such as `ms` from a normalized name. Also returns the number of nanoseconds
 /// per unit, or 0 if there is no suffix.
@@ -153,7 +155,6 @@ pub(super) fn nanoseconds(exact: i128) -> i64 {
 /// Guesses the unit of times with fractions from the earliest. Such times are seconds, unless they
 /// are a time between 2010 and 2050 in another unit, or too large for seconds.
 pub(super) fn unit_of_fractions(earliest: i64) -> i64 {
-    const YEAR_2010: i64 = 1_262_304_000;
     let fits = |unit: &i64| earliest < 2 * YEAR_2010 * (1_000_000_000 / unit);
     UNITS.iter().map(|unit| unit.1).find(fits).unwrap_or(1)
 }

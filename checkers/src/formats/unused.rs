@@ -100,7 +100,7 @@ pub(super) fn is_incidental(name: &str) -> bool {
         || Role::all().any(|role| is_known(role) && role.fits(name))
 }
 
-/// Whether a value is like `n1`, `node-2`, `10.0.0.3:2379` or a URL.
+/// Whether a value is like `n1`, `node-2`, `follower`, `10.0.0.3:2379` or a URL.
 pub(super) fn names_node(value: &Value) -> bool {
     let Some(text) = value.as_name() else {
         return false;
@@ -111,6 +111,7 @@ pub(super) fn names_node(value: &Value) -> bool {
         word.len() < host.len() && (word == "n" || word.len() > 1 && is_incidental(word));
     is_numbered
         || host == "localhost"
+        || (["leader", "follower"].iter()).any(|role| text.eq_ignore_ascii_case(role))
         || text.contains("://")
         || text.parse::<IpAddr>().is_ok()
         || text.parse::<SocketAddr>().is_ok()

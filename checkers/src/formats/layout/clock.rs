@@ -14,11 +14,23 @@ pub(super) struct Clock {
     /// The unit of the fields whose names give none. `None` if they are whole numbers, whose unit
     /// is guessed later.
     pub unit: Option<i64>,
+    pub duration_unit: DurationUnit,
     /// Whether times of day before noon belong to the second day.
     passes_midnight: bool,
     /// Whether a call from 0 to 0 returned within the clock's first tick.
     may_end_at_zero: bool,
     dates: Dates,
+}
+
+/// What tells the unit of the durations.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DurationUnit {
+    /// The file or the map names it, or all times count the ticks of one clock.
+    Known,
+    /// It is a guess, which `unit=` changes.
+    Separate,
+    /// It is that of times since 1970, and `unit=` changes both.
+    Shared,
 }
 
 /// The times of a call, in attoseconds.
@@ -155,10 +167,20 @@ impl Clock {
             });
             return Err(Refusal::of(table, 0, words, choices));
         }
+        let duration_unit = if has_lengths || asked.is_some() {
+            DurationUnit::Known
+        } else if seen.has_dates || unit.is_some() {
+            DurationUnit::Separate
+        } else if seen.earliest >= Some(times::YEAR_2010) {
+            DurationUnit::Shared
+        } else {
+            DurationUnit::Known
+        };
         let unit = unit.or(guessed);
         let mut clock = Clock {
             units: ROLES.map(|role| named(role).or(unit).unwrap_or(1)),
             unit,
+            duration_unit,
             passes_midnight: seen.passes_midnight(table)?,
             may_end_at_zero: false,
             dates: seen.dates(table)?,
@@ -182,9 +204,14 @@ impl Clock {
         all.windows(2).filter(|pair| pair[0] == pair[1]).count() > 1
     }
 
+    /// The nanoseconds that a number in a field with this role counts.
+    pub fn unit_of(&self, role: Role) -> i64 {
+        let place = ROLES.iter().position(|known| *known == role);
+        place.map_or(1, |place| self.units[place])
+    }
+
     /// A time in attoseconds.
     pub fn exact(&self, (table, roles): (&Table, &Roles), row: Row, role: Role) -> Option<i128> {
-        let unit = self.units[ROLES.iter().position(|known| *known == role)?];
         let time = match Written::of(roles.cell(table, row, role)?)? {
             Written::OfDay(nanos)
                 if self.passes_midnight && role != Role::Duration && nanos < 12 * HOUR_NS =>
@@ -194,7 +221,7 @@ impl Clock {
             Written::Unordered(date) => Written::Nanoseconds(date.read(self.dates)?),
             time => time,
         };
-        Some(time.exact(unit))
+        Some(time.exact(self.unit_of(role)))
     }
 
     /// A call that never returned has no end, or one that is zero, negative or the largest integer.

@@ -12,7 +12,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, is_zero};
-use crate::formats::map::{Map, Rival, word_of};
+use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
 
@@ -316,10 +316,13 @@ impl Data<'_> {
             && !habits.has_results
             && !self.roles.has(Role::Version)
             && !self.table.map.is_void(f);
-        lexicon::truth(
-            self.table
-                .cell(call.answered()?, habits.existed.filter(|_| is_judged)?)?,
-        )
+        let column = habits.existed.filter(|_| is_judged)?;
+        let cell = self.table.cell(call.answered()?, column)?;
+        if self.roles.of(column) == Some(Role::Found) {
+            return lexicon::truth(cell);
+        }
+        let path = &self.table.columns[column].path;
+        Some(self.table.map.meaning(path, &word_of(cell)) != Some(CREATED))
     }
 
     /// The elements that a drain with an unknown outcome lists.
@@ -331,8 +334,8 @@ impl Data<'_> {
 
     /// The flag that answers a call, if its function has one.
     pub fn flag(&self, call: &Call) -> Option<bool> {
-        let column = self.habits[call.f as usize].flags.first()?;
-        let cell = self.table.cell(call.answered()?, *column);
+        let column = self.habits[call.f as usize].flag?;
+        let cell = self.table.cell(call.answered()?, column);
         let has_data = || {
             self.usage(call) == Usage::Reads
                 && self
@@ -385,13 +388,14 @@ impl Data<'_> {
             };
             let (column, result) = self.telling_result(call).filter(|_| is_dropped)?;
             let is_echo = self.argument(call).is_ok_and(|asked| asked == *result);
-            (!is_zero(&result) && !is_echo).then_some((call.f as usize, column))
+            let flag = self.habits[call.f as usize].flag?;
+            (!is_zero(&result) && !is_echo).then_some((call.f as usize, column, flag))
         };
         let answered = calls.all.iter().filter(|call| call.outcome == Meaning::Ok);
-        let note = |(at, column): (usize, Col)| {
+        let note = |(at, column, flag): (usize, Col, Col)| {
             let f = &self.functions[at].name;
             let path = &self.table.columns[column].path;
-            let flag = &self.table.columns[self.habits[at].flags[0]].path;
+            let flag = &self.table.columns[flag].path;
             format!("`{f}` operations that `{flag}` answers, so that their `{path}` is ignored")
         };
         let all: BTreeSet<_> = answered.filter_map(dropped).collect();

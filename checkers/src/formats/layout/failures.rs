@@ -79,8 +79,8 @@ pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Sa
     failed.into_iter().chain(refused).chain(of_fields).collect()
 }
 
-/// The reading in which a flag such as `success`, which only removals have, says whether they found
-/// their key.
+/// The reading in which a flag such as `success`, which only removals and other updates have, says
+/// whether they have changed anything.
 pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
     let is_of_removals = |at: &&Col| {
         let column = &table.columns[**at];
@@ -88,9 +88,11 @@ pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Op
             call.answered()
                 .is_some_and(|row| table.cell(row, **at).is_some())
         };
-        let mut having = calls.all.iter().filter(has_flag);
+        let having = calls.all.iter().filter(has_flag);
+        let mut functions = having.map(|call| &calls.functions.all[call.f as usize]);
         lexicon::flag(&column.name).is_some_and(|[yes, _]| yes == Meaning::Ok)
-            && having.all(|call| calls.functions.all[call.f as usize].removes())
+            && functions.clone().any(|function| function.removes())
+            && functions.all(|function| function.usage == Usage::Updates)
     };
     let mut flags = roles
         .all(Role::Status)
@@ -101,6 +103,29 @@ pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Op
         question: format!("whether `{path}` says that a removal found its key"),
         this: Map::of_field(Role::Status, path),
         other: Map::of_field(Role::Applied, path),
+        is_stricter: true,
+    })
+}
+
+/// The reading in which an error such as `KeyError` says that a removal has not found its key.
+pub(super) fn of_missed_keys((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
+    let mut errors = Unclear::default();
+    for call in calls
+        .all
+        .iter()
+        .filter(|call| call.outcome == Meaning::Info)
+    {
+        let removes = calls.functions.all[call.f as usize].removes();
+        let row = (call.answered()).filter(|row| removes && !roles.type_decides(table, *row));
+        let found = row.and_then(|row| error_of((table, roles), row));
+        if let Some((_, error)) = found.filter(|(at, _)| roles.of(*at) == Some(Role::Error)) {
+            errors.see(error, ErrorText::absence);
+        }
+    }
+    Some(Rival {
+        question: "whether the error of a removal means that it found nothing".to_owned(),
+        this: errors.entries(&table.map, Meaning::Info)?,
+        other: errors.entries(&table.map, Meaning::Absent)?,
         is_stricter: true,
     })
 }

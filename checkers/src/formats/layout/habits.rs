@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use super::calls::{Call, Calls};
 use super::roles::Roles;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
+use crate::formats::lexicon::{Meaning, Role, is_zero};
 use crate::formats::map::word_of;
 use crate::history::Value;
 
@@ -31,11 +31,11 @@ pub(super) struct Habits {
     /// Whether it is a write that answers with values of the store. The registry then finds out
     /// what they mean.
     pub answers_values: bool,
-    /// The flags that answer its calls. Other functions may leave the same flags at false.
-    pub flags: Vec<Col>,
+    /// The flag that answers its calls.
+    pub flag: Option<Col>,
     /// Whether it is a removal that says so if its key is absent. Any other success then found it.
     pub tells_absence: bool,
-    /// The flag by which it says whether its key existed, if it is a write.
+    /// The flag or the status by which it says whether its key existed, if it is a write.
     pub existed: Option<Col>,
 }
 
@@ -70,7 +70,7 @@ impl Habits {
     }
 }
 
-/// The habits of each function.
+/// The habits of each function, apart from its [flags](super::flags).
 pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
     let left_out = if table.map.omits_zero(Role::Value) { 0 } else { 1 };
     let mut all = vec![Habits::default(); calls.functions.all.len()];
@@ -86,47 +86,10 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
             let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
             habits.see_result(&result, argument, left_out);
         }
-        for role in [Role::Found, Role::Applied] {
-            for column in roles.all(role) {
-                let truth = table.cell(row, *column).and_then(lexicon::truth);
-                let answers = match (role, calls.functions.all[call.f as usize].usage) {
-                    (Role::Found, Usage::Reads | Usage::Asks) => truth.is_some(),
-                    (Role::Applied, Usage::Swaps | Usage::Tries) => truth.is_some(),
-                    (_, Usage::Reads) | (Role::Found, Usage::Writes | Usage::Swaps) => false,
-                    _ => truth == Some(true),
-                };
-                let writes = calls.functions.all[call.f as usize].usage == Usage::Writes;
-                if writes && role == Role::Found && truth == Some(true) {
-                    habits.existed = Some(*column);
-                }
-                if answers && !habits.flags.contains(column) {
-                    habits.flags.push(*column);
-                }
-            }
-        }
     }
     for call in &calls.all {
         let removes = calls.functions.all[call.f as usize].removes();
         all[call.f as usize].tells_absence |= removes && call.outcome == Meaning::Absent;
-    }
-    for (f, habits) in (0..).zip(&mut all) {
-        // Only updates that may answer it have the flag, so it is more than an unused field.
-        let may_answer = |call: &Call| calls.functions.all[call.f as usize].usage == Usage::Updates;
-        let is_own = |column: &Col| {
-            let has_flag = |call: &&Call| {
-                call.answered()
-                    .is_some_and(|row| table.cell(row, *column).is_some())
-            };
-            calls.all.iter().filter(has_flag).any(|call| call.f == f)
-                && calls.all.iter().filter(has_flag).all(may_answer)
-        };
-        if habits.flags.is_empty() && calls.functions.all[f as usize].removes() {
-            let flags = roles
-                .all(Role::Found)
-                .iter()
-                .chain(roles.all(Role::Applied));
-            habits.flags.extend(flags.copied().find(is_own));
-        }
     }
     for f in answering_values(table, roles, calls) {
         all[f as usize].answers_values = !roles.has(Role::Version);

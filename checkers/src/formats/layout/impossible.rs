@@ -56,8 +56,7 @@ impl Data<'_> {
             && self
                 .result(call, &Value::Nil)
                 .is_ok_and(|result| result.is_nil());
-        let flag = self.habits[call.f as usize].flags.first();
-        flag.copied().filter(|_| is_null)
+        self.habits[call.f as usize].flag.filter(|_| is_null)
     }
 
     /// The field and the result of a write that has not repeated its argument, as it usually does.
@@ -146,7 +145,9 @@ impl Impossible {
                 &data.functions[call.f as usize].name,
                 &data.habits[call.f as usize],
             );
-            if let Some(column) = habits.existed {
+            if let Some(column) = habits.existed
+                && data.roles.of(column) == Some(Role::Found)
+            {
                 let question = format!("whether `{f}` says that its key existed");
                 offer(question, Role::Found, column, Map::of_void(f));
             }

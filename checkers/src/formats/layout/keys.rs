@@ -91,9 +91,39 @@ fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
         .any(|at| cells(table, call, *at).any(|own| names(own, key)))
 }
 
+/// Whether the field is the key in an object such as `prev_kv`, beside the call's own key.
+fn is_in_copy((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool {
+    let depth = |at: Col| table.lineage(at).count();
+    let is_original = |other: &Col| {
+        let has_same = |call: &Call| {
+            let mut keys = cells(table, call, at).filter(|key| !is_zero(key));
+            keys.all(|key| has_key(table, call, &[*other], key))
+        };
+        let [own, original] = [at, *other].map(|at| &table.columns[at]);
+        own.name == original.name
+            && (own.filled < original.filled || depth(at) > depth(*other))
+            && calls.all.iter().all(has_same)
+    };
+    !table.map.names(Role::Key) && roles.all(Role::Key).iter().any(is_original)
+}
+
 /// Takes the fields of responses out of the key, if the requests have one. Those that mostly repeat
 /// it are compared with it. Any other may be an encoding.
 pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls) {
+    let mut copies = roles.all(Role::Key).to_vec();
+    copies.retain(|at| !is_in_answer(table, *at) && is_in_copy((table, roles), calls, *at));
+    for copy in copies {
+        roles.give(copy, Role::Ignore);
+        // Beside the call's own value, that of such an object is the result.
+        let is_beside = |at: &Col| table.columns[*at].parent == table.columns[copy].parent;
+        let (beside, others): (Vec<Col>, Vec<Col>) =
+            roles.all(Role::Value).iter().copied().partition(is_beside);
+        if !others.is_empty() && !table.map.names(Role::Value) {
+            beside
+                .into_iter()
+                .for_each(|at| roles.give(at, Role::Result));
+        }
+    }
     let is_in_answer = |at: &Col| is_in_answer(table, *at);
     if let Some(answered) = only_answered(table, roles) {
         let mut left = roles.left(table).into_iter().map(|(at, _)| at);

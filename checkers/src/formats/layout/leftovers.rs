@@ -23,6 +23,8 @@ pub(super) struct Gaps {
     pub argument: Option<Row>,
     /// Whether no read has a result.
     pub result: bool,
+    /// The same, or whether reads only have 0 or "" in a field that is for arguments too.
+    pub data: bool,
 }
 
 /// Where a field has values, among the records of clients.
@@ -119,7 +121,9 @@ pub(super) fn settle(
         let is_covered = roles.are_standard
             || is_of_errors && readings.is_empty()
             || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
+        let may_hold_data = gaps.data && !is_duration && may_hold_data(table, roles, (at, spread));
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
+            || may_hold_data
             || !is_harmless && (is_needed || !is_covered)
         {
             return Err(refusal((data, calls), (at, spread), &keys, &readings));
@@ -324,6 +328,17 @@ fn is_incidental(table: &Table, roles: &Roles, at: Col) -> bool {
     let mut around = table.lineage(at).map(|at| &table.columns[at].name);
     around.any(|name| unused::is_incidental(name))
         || lexicon::is_message(name) && roles.has(Role::Status)
+}
+
+/// Whether the field could have what reads have returned. An object such as `response` is named
+/// like a time, which says nothing about its members.
+fn may_hold_data(table: &Table, roles: &Roles, (at, spread): (Col, &Spread)) -> bool {
+    let column = &table.columns[at];
+    let names = table.lineage(at).map(|at| &table.columns[at].name);
+    let mut within = names.take_while(|name| !Role::Result.fits(name));
+    let is_incidental = within.any(|name| unused::is_incidental(name))
+        || lexicon::is_message(&column.name) && roles.has(Role::Status);
+    spread.answers_to_reads > 0 && column.words.len() > 1 && !is_incidental
 }
 
 fn refusal(

@@ -95,7 +95,12 @@ pub(super) fn settle(
             continue;
         };
         if asked.is_none() {
-            guesses.rivals.extend(silence.rivals(table, &function.name));
+            let others = silence.other.into_iter();
+            // The flag of a removal may also say whether it has found its key.
+            let may_be_absent = function.removes() && silence.other == Some(Meaning::Fail);
+            for other in others.chain(may_be_absent.then_some(Meaning::No)) {
+                (guesses.rivals).extend(silence.rivals(table, &function.name, other));
+            }
         }
         let meaning = match asked.unwrap_or(silence.this) {
             Meaning::No => declined(function),
@@ -130,10 +135,10 @@ fn declined(function: &Function) -> Meaning {
 }
 
 impl Silence {
-    fn rivals(&self, table: &Table, f: &str) -> Vec<Rival> {
-        let Some(other) = self.other.filter(|_| !self.calls.is_empty()) else {
+    fn rivals(&self, table: &Table, f: &str, other: Meaning) -> Vec<Rival> {
+        if self.calls.is_empty() {
             return Vec::new();
-        };
+        }
         let lacked = self.field.map_or("any flag".to_owned(), |at| {
             format!("`{}`", table.columns[at].path)
         });
@@ -206,11 +211,17 @@ impl File<'_> {
     fn without_success(&self, function: &Function, own: &[usize]) -> Option<Silence> {
         let is_true = |call, at| self.cell(call, at).and_then(lexicon::truth) == Some(true);
         let flags = self.roles.all(Role::Status).iter();
-        let mut flags = flags.filter_map(|at| Some((*at, self.if_false(*at)?)));
-        let (at, no) = flags.find(|(at, no)| {
+        let flags = flags.filter_map(|at| Some((*at, self.if_false(*at)?)));
+        let used = flags.filter(|(at, no)| {
             let may_all_abort = *no == Meaning::Fail && is_conditional(function);
             may_all_abort && self.is_never_false(*at) || own.iter().any(|call| is_true(*call, *at))
-        })?;
+        });
+        // One flag may tell that the store has answered, and another what it has answered.
+        let is_in_all = |at: Col| {
+            let mut successes = own.iter().filter(|call| self.said[**call] == Said::Nothing);
+            successes.all(|call| self.cell(*call, at).is_some())
+        };
+        let (at, no) = used.min_by_key(|(at, _)| is_in_all(*at))?;
         let column = &self.table.columns[at];
         if self.table.map.meaning(&column.path, "").is_some() {
             return None;

@@ -16,7 +16,7 @@ use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
-use crate::formats::map::{ANY, Map, Rival, word_of};
+use crate::formats::map::{ANY, CREATED, Map, Rival, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
 
@@ -52,10 +52,12 @@ pub(super) fn decide(
     guesses
         .rivals
         .extend(failures::rivals(fields, calls, &said));
-    guesses.rivals.extend(failures::of_removals(fields, calls));
-    guesses
-        .rivals
-        .extend(failures::of_absent_keys(fields, calls));
+    let readings = [
+        failures::of_removals,
+        failures::of_missed_keys,
+        failures::of_absent_keys,
+    ];
+    (guesses.rivals).extend(readings.iter().filter_map(|reading| reading(fields, calls)));
     Ok(())
 }
 
@@ -119,7 +121,8 @@ impl Clues<'_> {
     fn said(&self, column: Col, word: &str) -> Option<Meaning> {
         let (map, path) = (&self.table.map, &self.table.columns[column].path);
         let any = || map.meaning(path, ANY).filter(|_| !word.is_empty());
-        Meaning::from_name(map.meaning(path, word).or_else(any)?)
+        let name = map.meaning(path, word).or_else(any)?;
+        Meaning::from_name(name).or((name == CREATED).then_some(Meaning::Ok))
     }
 
     /// What the map or the lexicon says about a value in a field.
@@ -311,7 +314,10 @@ impl Clues<'_> {
             _ => false,
         };
         let is_ok = plain(&self.table.columns[at].name) == "ok";
-        if !is_unclear || !is_ok {
+        let is_unused = matches!(usage(call.f), Usage::Reads | Usage::Asks)
+            && !self.successes.contains(&(at, call.f))
+            && result.is_some_and(|result| !is_zero(result));
+        if !(is_unclear && is_ok || is_unused) {
             self.doubt_false(call, row, is_ok);
             return Ok(Meaning::No);
         }
@@ -398,7 +404,7 @@ impl Clues<'_> {
     }
 }
 
-fn has_data((table, roles): (&Table, &Roles), row: Row) -> bool {
+pub(super) fn has_data((table, roles): (&Table, &Roles), row: Row) -> bool {
     let mut data = [Role::Result, Role::Value].into_iter();
     data.any(|role| roles.cell(table, row, role).is_some_and(|it| !is_zero(it)))
 }

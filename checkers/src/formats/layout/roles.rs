@@ -345,6 +345,7 @@ impl Roles {
         }
         let fitting = |roles: &[Role]| roles.iter().copied().find(|role| role.fits(name));
         match fitting(&[Role::Process, Role::Key, Role::Value, Role::Old, Role::New]) {
+            Some(Role::Process) if uses::is_line_of_source(column) => return Some(Role::Ignore),
             Some(Role::Value) if is_answer => return Some(Role::Result),
             // An answer may repeat the key. Any other of these would be news.
             Some(Role::Old | Role::New | Role::Process) if is_answer => return None,
@@ -364,6 +365,7 @@ impl Roles {
             // `timeout: 500` is a duration, and `failed: 3` is a count.
             Some(Role::Status) if lexicon::flag(name).is_some() && !is_flag => None,
             Some(role) => Some(role),
+            None if !is_explained && uses::is_idle_count(column) => Some(Role::Applied),
             None if is_explained || is_answer && Role::F.fits(name) => Some(Role::Status),
             None if &*plain(name) == "type" && column.all(is_status) => Some(Role::Status),
             None if Role::Type.fits(name) && holds_outcomes(column) => Some(Role::Status),

@@ -3,12 +3,13 @@
 
 use super::calls::Calls;
 use super::clock::Clock;
+use super::durations::Durations;
 use super::refusal::Settled;
 use super::roles::Roles;
 use super::table::{Row, Table};
 use crate::formats::arrangement::{Arranged, Arrangement, Placed, Tick, Timed};
 use crate::formats::lexicon::{Meaning, Role};
-use crate::formats::map::Ties;
+use crate::formats::map::{ROUNDED, Ties};
 
 /// If the records are events, the tick of each is its row.
 #[derive(Debug, Clone, Copy)]
@@ -41,7 +42,12 @@ pub(super) struct Sequence {
 
 impl Sequence {
     /// Also gives an unknown outcome to each call without an end.
-    pub fn of(table: &Table, roles: &Roles, clock: &Clock, calls: &mut Calls) -> Settled<Sequence> {
+    pub fn of(
+        (table, roles): (&Table, &Roles),
+        clock: &Clock,
+        durations: Option<Durations>,
+        calls: &mut Calls,
+    ) -> Settled<Sequence> {
         let mut timed = Vec::new();
         let mut fixed = Vec::new();
         for (number, call) in (0..).zip(&mut calls.all) {
@@ -79,6 +85,11 @@ impl Sequence {
             }
         }));
         fixed.sort_unstable_by(|a, b| b.cmp(a));
+        if let Some(durations) = durations
+            && table.map.meaning(Role::Duration.name(), "") == Some(ROUNDED)
+        {
+            durations.lengthen(&mut timed, !calls.lack_clients);
+        }
         let ties = table
             .map
             .ties

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Dates, Map, Ties};
+use super::{Dates, EXACT, Map, ROUNDED, Ties};
 use crate::formats::lexicon::{Meaning, Role};
 use crate::formats::times;
 
@@ -28,6 +28,9 @@ impl Map {
             }
             ("value" | "old", Some(""), _) if !is_filler && Meaning::from_name(value).is_none() => {
                 return Err(one_of(&["zero", "nil"]));
+            }
+            ("duration", Some(""), _) if ![EXACT, ROUNDED].contains(&value) => {
+                return Err(one_of(&[EXACT, ROUNDED]));
             }
             (field, Some(word), _) => self.add(&Map::of_word(field, word, value)),
             ("records", ..) => self.records.push(value.to_owned()),

@@ -6,7 +6,7 @@
 use super::{End, Reading, names_node};
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, SQL_SUCCESS, Usage};
-use crate::formats::map::{ANY, Map, word_of};
+use crate::formats::map::{ANY, CREATED, Map, word_of};
 use crate::formats::times::Written;
 use crate::history::Value;
 
@@ -199,8 +199,28 @@ impl Answers {
         let total =
             (role == Role::Applied && are_numbers && having & counters != 0).then_some(RESULT);
         let uses = [(what, role)].into_iter().chain(total);
+        let writes = functions.those(|_, function| function.usage == Usage::Writes);
+        let may_be_new = role == Role::Applied && self.filled & !writes == 0 && !falses.is_empty();
         uses.flat_map(|(what, role)| Reading::both_ways(what, role, Map::of_field(role, path)))
+            .chain(self.as_creation(path).filter(|_| may_be_new))
             .collect()
+    }
+
+    /// The reading in which true says that a write has created its key.
+    fn as_creation(&self, path: &str) -> Option<Reading> {
+        let mut words = self.of_successes();
+        let yes = words.find(|word| lexicon::truth(&word.value) == Some(true))?;
+        let mut map = Map::of_field(Role::Status, path);
+        map.add(&Map::of_word(path, &word_of(&yes.value), CREATED));
+        for word in ["", ANY] {
+            map.add(&Map::of_word(path, word, Meaning::Ok.name()));
+        }
+        Some(Reading {
+            what: "the flag for a key that is new",
+            role: Role::Found,
+            map,
+            is_stricter: true,
+        })
     }
 
     fn has_http_codes(&self) -> bool {

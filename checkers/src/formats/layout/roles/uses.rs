@@ -1,7 +1,7 @@
 //! Corrects what a name suggests by the functions whose records have the field.
 
 use super::Roles;
-use crate::formats::layout::table::{Col, Table};
+use crate::formats::layout::table::{Col, Column, Table};
 use crate::formats::lexicon::{self, Role, Usage};
 use crate::formats::map::word_of;
 use crate::formats::unused::names_node;
@@ -34,6 +34,22 @@ pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Opti
     let is_total =
         role == Role::New && !is_to && !roles.are_standard && functions.all(|f| counts(&f));
     Some(if is_total { Role::Result } else { role })
+}
+
+/// Whether a field such as `deleted_count` is always 0. Its values cannot show what it is for.
+pub(super) fn is_idle_count(column: &Column) -> bool {
+    lexicon::names_removal(&column.name) && column.all(|value| lexicon::truth(value) == Some(false))
+}
+
+/// Whether a logger has written the field, as in `caller: kv/client.go:41`.
+pub(super) fn is_line_of_source(column: &Column) -> bool {
+    let is_line = |value: &Value| {
+        let parts = value.as_name().and_then(|text| text.rsplit_once(':'));
+        parts.is_some_and(|(file, line)| {
+            file.contains('.') && file.ends_with(char::is_alphabetic) && line.parse::<u32>().is_ok()
+        })
+    };
+    lexicon::plain(&column.name) == "caller" && column.all(is_line)
 }
 
 /// Whether a name is like `response_key`.
