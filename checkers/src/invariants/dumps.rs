@@ -36,6 +36,7 @@ mod responses;
 mod samples;
 mod selections;
 mod start;
+mod states;
 mod texts;
 mod written;
 
@@ -231,10 +232,10 @@ impl Dumps {
             report.doubt(ids::about_shared(&read));
         } else if let Some((_, name, path, _)) = selected.first().map(Mismatch::signature) {
             report.doubt(doubts::about_field(
-                name,
-                &path,
+                (name, &path),
                 Doubt::IsSelection,
                 &self.0,
+                noise,
             ));
         } else if let Some(open) = open.first() {
             report.doubt(format!(
@@ -270,8 +271,9 @@ impl Checker for Dumps {
             Some(why) if !found.is_empty() => report.doubt(why),
             _ => self.add_findings(&mut report, found, &noise),
         }
-        let about_field = doubtful
-            .map(|(request, path, doubt)| doubts::about_field(request, &path, doubt, &self.0));
+        let about_field = doubtful.map(|(request, path, doubt)| {
+            doubts::about_field((request, &path), doubt, &self.0, &noise)
+        });
         let is_valid = report.validity == Validity::Valid;
         let against_valid = || {
             let about_expiry = expiry::untested(&self.0).map(doubts::about_expiry);

@@ -7,7 +7,8 @@ use super::ids;
 use super::ignored::{Ignore, Kind, Only, Scope};
 use super::learned::Ignored;
 use super::mismatch::Mismatch;
-use super::names::names_field;
+use super::names::{last_name, names_field};
+use super::noise::Noise;
 use super::recorded::{Group, Recorded};
 
 const ABOUT_LIFETIMES: &str = "Give lifetimes that outlast the run, or set `clock-steps-ms` and \
@@ -146,7 +147,12 @@ pub(super) fn about_unwritten(ignored: &Ignored<'_>) -> Option<String> {
     })
 }
 
-pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Recorded) -> String {
+pub(super) fn about_field(
+    (request, path): (&str, &str),
+    doubt: Doubt,
+    recorded: &Recorded,
+    noise: &Noise<'_>,
+) -> String {
     let is_order = doubt == Doubt::OrderFollowsOperations;
     let is_read = recorded.is_read(request);
     let ignore = match path.rsplit_once('/') {
@@ -159,6 +165,18 @@ pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Re
             only: is_order.then_some(Only::Order),
         },
     };
+    // A list of documents has their fields under another path.
+    let mut entries = BTreeSet::from([ignore.to_string()]);
+    for other in noise.varying_fields() {
+        if doubt == Doubt::FollowsOperations
+            && names_field(path)
+            && names_field(&other)
+            && last_name(&other) == last_name(path)
+        {
+            entries.insert(in_all(&other[1..]).to_string());
+        }
+    }
+    let entries = Vec::from_iter(entries).join(" and ");
     let field = ignore.field.as_ref().map(|field| format!("`{field}` in "));
     let order = if is_order { "the order of " } else { "" };
     let (problem, remedy) = match doubt {
@@ -180,7 +198,7 @@ pub(super) fn about_field(request: &str, path: &str, doubt: Doubt, recorded: &Re
         ),
     };
     format!(
-        "{order}{}the response to `{request}` {problem}. {remedy}, add {ignore} to `ignore`",
+        "{order}{}the response to `{request}` {problem}. {remedy}, add {entries} to `ignore`",
         field.unwrap_or_default()
     )
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
+use super::names::last_name;
 use super::samples::{Origins, Sample, is_beyond_chance};
 use super::written::{number, text_of};
 
@@ -41,8 +42,9 @@ impl<'a> Field<'a> {
         (self.origins).add(sample, &text, group.has_written_items(own));
         self.given += usize::from(!name.is_empty() && group.has_given(name, own));
         // Zero and negative numbers often stand for "none", on which any two stores agree.
-        // A written word is compared in any case.
-        if number(own).is_none_or(|value| value > 0.0) && !group.has_word_in(own) {
+        // A written word is compared in any case, and a link is judged by its parts.
+        let is_link = text.contains(&group.name) && text.contains('/');
+        if number(own).is_none_or(|value| value > 0.0) && !group.has_word_in(own) && !is_link {
             let pairs =
                 if sample.is_unrelated { &mut self.unrelated_pairs } else { &mut self.pairs };
             pairs.extend(sample.expected.map(|expected| [own, expected]));
@@ -155,10 +157,9 @@ impl<'a> Fields<'a> {
             }
             _ if text_of(own).is_none() && !own.is_boolean() => {}
             _ => {
-                let name = path.rsplit('/').next().unwrap_or_default();
                 let field = self.0.entry(path.to_owned()).or_default();
                 field.has_columns |= is_column;
-                field.add(name, sample);
+                field.add(last_name(path), sample);
             }
         }
     }

@@ -46,6 +46,10 @@ pub(super) fn names_field(path: &str) -> bool {
     !["", "/body"].contains(&path)
 }
 
+pub(super) fn last_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or_default()
+}
+
 /// A short name for requests like this one.
 pub fn first_words(request: &str) -> String {
     let request = request.replace(GROUP, " ");

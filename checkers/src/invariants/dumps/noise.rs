@@ -13,13 +13,14 @@ use super::ignored::{Kind, Scope};
 use super::instance::Instance;
 use super::learned::Ignored;
 use super::lifetimes::Lifetime;
-use super::names::GROUP;
+use super::names::{GROUP, last_name};
 use super::parts::Parts;
 use super::recorded::{Group, Recorded};
 use super::responses::{Reads, is_refusal};
 use super::samples::{DISTINCT_VALUES_MIN, values_at};
+use super::states::Varied;
 use super::written::{number, text_of};
-use crate::formats::lexicon::names_lifetime;
+use crate::formats::lexicon::{names_duration, names_lifetime};
 
 /// One thing can hide another: the order of rows shows only once their ids are ignored.
 const LEARNING_ROUNDS: usize = 3;
@@ -33,6 +34,8 @@ pub(super) struct Noise<'a> {
     grows: BTreeMap<(&'a str, String), bool>,
     /// The names of the operations that pick among written values, each with the path of those.
     choices: BTreeSet<(&'a str, String)>,
+    /// The flags and the like among what was learned, each with a read that has it.
+    states: BTreeMap<Varied, &'a str>,
 }
 
 impl<'a> Noise<'a> {
@@ -43,6 +46,7 @@ impl<'a> Noise<'a> {
             fields: BTreeMap::new(),
             grows: BTreeMap::new(),
             choices: BTreeSet::new(),
+            states: BTreeMap::new(),
         };
         for group in recorded.groups.values() {
             for instance in &group.instances {
@@ -81,6 +85,7 @@ impl<'a> Noise<'a> {
             }
         }
         noise.learn_constants();
+        noise.learn_latencies();
         if recorded.has_real_time() {
             noise.learn_lifetimes();
         }
@@ -124,6 +129,24 @@ impl<'a> Noise<'a> {
             let is_constant = all.any(Field::is_constant) || self.is_constant_in_unrelated(&path);
             if kind == Kind::Value && is_constant && self.is_of_process(&path) {
                 self.ignored.learn(name, path, kind, Scope::OneNode);
+            }
+        }
+    }
+
+    /// A latency in whole milliseconds is mostly 0, so few instances show that it varies in a given
+    /// request.
+    fn learn_latencies(&mut self) {
+        let entries = self.ignored.entries().into_iter();
+        let values = entries.filter(|(.., kind)| *kind == Kind::Value);
+        let mut paths = BTreeSet::from_iter(values.map(|(_, path, _)| path));
+        paths.retain(|path| names_duration(last_name(path)));
+        for path in paths {
+            for name in self.recorded.names_of_requests() {
+                let field = self.fields(name).get(&path);
+                if field.is_some_and(|field| !field.holds_written_values()) {
+                    self.parts(name, &path);
+                    (self.ignored).learn(name, path.clone(), Kind::Value, Scope::OneNode);
+                }
             }
         }
     }
@@ -272,6 +295,11 @@ impl<'a> Noise<'a> {
         if !self.is_in_data(group, name, &difference, scope) {
             if difference.kind == Kind::Value {
                 self.parts(name, &difference.path);
+            }
+            if let Some(field) = Varied::of(group, &difference)
+                && self.recorded.is_read(name)
+            {
+                self.states.entry(field).or_insert(name);
             }
             self.ignored
                 .learn(name, difference.path, difference.kind, scope);

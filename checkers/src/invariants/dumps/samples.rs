@@ -148,6 +148,13 @@ impl Group {
 }
 
 impl Recorded {
+    /// Those of the operations and reads that a reference instance has answered.
+    pub fn names_of_requests(&self) -> BTreeSet<&str> {
+        let groups = self.groups.values().chain(&self.unrelated);
+        let responses = groups.flat_map(Group::first_responses);
+        responses.map(|(name, _)| name).collect()
+    }
+
     /// The responses to the operations of this name, or to this read in each group's last dump.
     pub fn samples<'a>(&'a self, name: &'a str) -> Vec<Sample<'a>> {
         let mut all = Vec::new();

@@ -13,10 +13,13 @@ use crate::dumps::names::{GROUP, names_field};
 use crate::dumps::orders::Orders;
 use crate::dumps::recorded::Group;
 use crate::dumps::samples::{DISTINCT_VALUES_MIN, Variation};
+use crate::dumps::states::{States, Varied};
 use crate::dumps::texts;
 
 /// Further instances get this many groups for each order or choice.
 const UNCLEAR_GROUPS_MAX: usize = 12;
+/// More such fields are the keys of a map.
+const STATEFUL_FIELDS_MAX: usize = 32;
 
 impl<'a> Noise<'a> {
     /// Each learned order, with its request and its path.
@@ -34,8 +37,26 @@ impl<'a> Noise<'a> {
         all.map(|(name, path)| (*name, Choices::of(self.recorded, name, path)))
     }
 
-    /// The groups in which more instances would tell why an order or a choice varies, each with the
-    /// position up to which they are needed.
+    /// The paths of the fields whose values, or whose presence, were taken for noise.
+    pub fn varying_fields(&self) -> impl Iterator<Item = String> {
+        let entries = self.ignored.entries().into_iter();
+        let values = entries.filter_map(|(_, path, kind)| (kind == Kind::Value).then_some(path));
+        values.chain(self.states.keys().map(Varied::path))
+    }
+
+    fn states(&self) -> impl Iterator<Item = (&'a str, String, States<'a>)> {
+        let all = self.states.iter().filter(|(field, name)| {
+            let path = field.path();
+            !self.ignored.is_choice(name)
+                && !self.ignored.has_lifetime(&path)
+                && !self.only_grows(&path)
+        });
+        let first = all.take(STATEFUL_FIELDS_MAX);
+        first.map(|(field, name)| (*name, field.path(), States::of(self.recorded, field)))
+    }
+
+    /// The groups in which more instances would tell why an order, a choice or a state varies, each
+    /// with the position up to which they are needed.
     pub fn unclear_groups(&self) -> Vec<(&'a Group, Position)> {
         let mut found = Vec::new();
         for (.., mut orders) in self.orders() {
@@ -65,6 +86,7 @@ impl<'a> Noise<'a> {
                 }
             }
         }
+        found.extend(self.states().flat_map(|(.., states)| states.variation().1));
         found
     }
 
@@ -75,13 +97,16 @@ impl<'a> Noise<'a> {
             let doubt = match kind {
                 Kind::Value => self.about_value(name, &path)?,
                 Kind::Structure if self.recorded.is_read(name) => {
-                    let mut within = self.fields(name).within(&path);
-                    let follows = within.any(|(_, field)| field.follows_operations());
-                    follows.then_some(Doubt::FollowsOperations)?
+                    let within = self.fields(name).within(&path);
+                    let mut following = within.filter(|(_, field)| field.follows_operations());
+                    following.next().map(|_| Doubt::FollowsOperations)?
                 }
                 _ => return None,
             };
-            Some((name, path, doubt))
+            // It is enough to ignore the field that comes and goes.
+            let mut fields = self.states.keys().filter(|_| kind == Kind::Structure);
+            let missing = fields.find_map(|field| field.missing_from(&path));
+            Some((name, missing.unwrap_or(path), doubt))
         });
         let of_order = || {
             let (name, path, _) = self
@@ -95,6 +120,12 @@ impl<'a> Noise<'a> {
                 .find(|(_, choices)| choices.variation() == Variation::Rare)?;
             Some((name, String::new(), Doubt::FollowsOperations))
         };
+        let of_state = || {
+            let mut all = self.states();
+            let (name, path, _) =
+                all.find(|(.., states)| states.variation().0 == Variation::Rare)?;
+            Some((name, path, Doubt::FollowsOperations))
+        };
         let of_lifetime = || {
             self.ignored.lifetimes.iter().find_map(|(read, all)| {
                 let renewed = all.iter().find(|own| own.is_renewed(self.recorded, read))?;
@@ -104,6 +135,7 @@ impl<'a> Noise<'a> {
         of_value
             .or_else(of_order)
             .or_else(of_choice)
+            .or_else(of_state)
             .or_else(of_lifetime)
     }
 
@@ -124,22 +156,23 @@ impl<'a> Noise<'a> {
         is_encoded.then_some(Doubt::IsEncoded)
     }
 
-    /// A short run has too few responses to each single request. Only a field that one node changes
-    /// by itself is judged so, and no count of reads, since the dumps change that.
+    /// Whether it does so in all requests, as an age or a count of reads does.
+    fn only_grows(&self, path: &str) -> bool {
+        let changing = self.grows.iter().filter(|((_, own), _)| own == path);
+        changing.map(|(_, only_grows)| *only_grows).min() == Some(true)
+    }
+
+    /// A short run has too few responses to each single request.
     fn follows_in_all_requests(&mut self, path: &str) -> bool {
-        let mut changing = self.grows.iter().filter(|((_, own), _)| own == path);
-        if changing.all(|(_, only_grows)| *only_grows) || !names_field(path) {
+        if self.only_grows(path) || !names_field(path) {
             return false;
         }
-        let recorded = self.recorded;
-        let groups = recorded.groups.values().chain(&recorded.unrelated);
-        let names = groups
-            .flat_map(Group::first_responses)
-            .map(|(name, _)| name);
-        for name in BTreeSet::from_iter(names) {
+        for name in self.recorded.names_of_requests() {
             self.fields(name);
         }
-        Field::follow_operations(self.fields.values().filter_map(|fields| fields.get(path)))
+        // Where it holds written values, it is compared.
+        let fields = self.fields.values().filter_map(|fields| fields.get(path));
+        Field::follow_operations(fields.filter(|field| !field.holds_written_values()))
     }
 
     /// Whether the compared parts of the dumps show more than which data exists, if there is more.

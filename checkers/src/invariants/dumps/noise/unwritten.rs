@@ -15,7 +15,8 @@ use crate::dumps::is_certain;
 use crate::dumps::mismatch::Mismatch;
 use crate::dumps::recorded::{Group, Recorded};
 use crate::dumps::responses::{is_refusal, response_to};
-use crate::dumps::samples::values_at;
+use crate::dumps::samples::{is_usual, values_at};
+use crate::dumps::states::is_filled;
 use crate::dumps::written::{number, text_of};
 
 /// A field is no id if this many groups have the value of another.
@@ -112,17 +113,6 @@ impl<'a> Place<'a> {
     }
 }
 
-fn is_filled(value: &Json) -> bool {
-    match value {
-        Json::Null => false,
-        Json::Bool(flag) => *flag,
-        Json::Number(number) => number.as_f64() != Some(0.0),
-        Json::String(text) => !text.is_empty(),
-        Json::Array(items) => !items.is_empty(),
-        Json::Object(fields) => !fields.is_empty(),
-    }
-}
-
 /// Whether both sides are like the values that the groups share on a reference instance. An id is
 /// never shared, and a time of the run lies before those.
 fn is_drawn(sides: [Option<&Json>; 2], of_groups: &OfGroups<'_>) -> bool {
@@ -140,6 +130,13 @@ fn is_drawn(sides: [Option<&Json>; 2], of_groups: &OfGroups<'_>) -> bool {
     sides.iter().all(|side| side.is_some_and(Json::is_boolean))
         || BTreeSet::from_iter(&texts).len() + REPEATS_MIN <= texts.len()
             && sides.into_iter().all(is_among_them)
+}
+
+/// Whether it is mostly false or 0, as a rare flag or a coarse measurement is, but no id or time.
+fn is_mostly_blank(of_groups: &OfGroups<'_>) -> bool {
+    let values = of_groups.iter().flatten();
+    let blanks = values.clone().filter(|value| !value.is_some_and(is_filled));
+    is_usual(blanks.count(), values.count())
 }
 
 impl<'a> Noise<'a> {
@@ -179,9 +176,13 @@ impl<'a> Noise<'a> {
         if of_groups.iter().flatten().any(|value| *value != usual) {
             let path = &mismatches[0].difference.path;
             let ignored = &self.ignored;
-            return ignored.varies(place.request, path, Kind::Value, Scope::Instances)
-                && !ignored.has_lifetime(path)
-                && (mismatches.iter()).any(|own| is_drawn(own.difference.sides, &of_groups));
+            let mut entries = ignored.entries().into_iter();
+            let varies_anywhere = entries.any(|(_, own, kind)| own == *path && kind == Kind::Value);
+            return !ignored.has_lifetime(path)
+                && (varies_anywhere && is_mostly_blank(&of_groups)
+                    || ignored.varies(place.request, path, Kind::Value, Scope::Instances)
+                        && (mismatches.iter())
+                            .any(|own| is_drawn(own.difference.sides, &of_groups)));
         }
         let mut groups = self.recorded.groups.values();
         // A single digit is in many requests by chance.
