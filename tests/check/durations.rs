@@ -112,3 +112,10 @@ fn a_rounded_call_still_precedes_the_next_of_its_client() {
     expect(&map, &history, 2, "valid with --map 'duration:=rounded'");
     expect(&map, &in_turn, 1, "VIOLATION");
 }
+
+#[test]
+fn a_result_is_no_end_if_it_lies_before_every_start() {
+    let history = r#"{"op":"put","value":7,"start_ms":100,"duration_ms":2}
+                     {"op":"get","ret":7,"start_ms":110,"duration_ms":2}"#;
+    expect(&[], history, 254, "duration=duration_ms");
+}

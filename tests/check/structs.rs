@@ -84,6 +84,26 @@ fn a_cas_that_always_answers_0_may_always_have_been_refused() {
 }
 
 #[test]
+fn a_writer_that_leaves_out_results_may_leave_out_the_flag_of_a_cas() {
+    let cas = json!({ "op": "cas", "old": "z", "new": "b" });
+    let calls = [json!({ "op": "get" }), put("a"), cas, get("a")];
+    let history = with_all_fields(json!({ "status": "ok" }), &calls);
+    expect(&[], &history, 2, "valid with --map 'cas:=no'");
+}
+
+#[test]
+fn a_flag_that_is_false_in_all_successful_writes_is_no_status() {
+    let calls = [
+        put("a"),
+        get("a"),
+        json!({ "op": "delete", "success": true }),
+    ];
+    let history = with_all_fields(json!({ "outcome": "ok", "success": false }), &calls);
+    expect(&[], &history, 254, "applied=success");
+    expect(&["--map", "applied=success"], &history, 0, "valid");
+}
+
+#[test]
 fn a_flag_that_is_false_beside_the_results_of_reads_is_no_status() {
     let add = json!({ "op": "add", "success": true });
     let contains = json!({ "op": "contains", "result": true });

@@ -393,7 +393,9 @@ impl File<'_> {
                 || fields(&[Role::Status]).any(|at| self.cell(*call, *at).is_some())
         };
         let is_open = function.name != "txn"
-            && (having(true).next().is_some() || !own.iter().any(has_status))
+            && (having(true).next().is_some()
+                || !own.iter().any(has_status)
+                || self.omits_results())
             && having(false).next().is_none()
             && !own
                 .iter()
@@ -405,6 +407,21 @@ impl File<'_> {
             this: Meaning::Ok,
             other: Some(Meaning::No),
             is_likely: having(true).any(|at| self.suggests_omissions(*at)),
+        })
+    }
+
+    /// Whether a read that has succeeded has no result, not even null.
+    fn omits_results(&self) -> bool {
+        let mut all = self.calls.all.iter().zip(self.said);
+        all.any(|(call, said)| {
+            let cells = call
+                .answered()
+                .into_iter()
+                .flat_map(|row| self.table.cells(row));
+            let mut roles = cells.filter_map(|(at, _)| self.roles.of(at));
+            self.calls.functions.all[call.f as usize].usage == Usage::Reads
+                && *said == Said::Nothing
+                && !roles.any(|role| matches!(role, Role::Result | Role::Value))
         })
     }
 

@@ -314,10 +314,7 @@ impl Clues<'_> {
             _ => false,
         };
         let is_ok = plain(&self.table.columns[at].name) == "ok";
-        let is_unused = matches!(usage(call.f), Usage::Reads | Usage::Asks)
-            && !self.successes.contains(&(at, call.f))
-            && result.is_some_and(|result| !is_zero(result));
-        if !(is_unclear && is_ok || is_unused) {
+        if !(is_unclear && is_ok || self.may_be_unused(call, (row, at))) {
             self.doubt_false(call, row, is_ok);
             return Ok(Meaning::No);
         }
@@ -327,6 +324,22 @@ impl Clues<'_> {
         let roles = [Role::Found, Role::Applied].map(|role| Map::of_field(role, path));
         let choices = [Map::of_word(path, &word, "no")].into_iter().chain(roles);
         Err(Refusal::of(self.table, row, [&found, expected], choices))
+    }
+
+    /// Whether a flag is always false for a function, although this call seems to have succeeded.
+    fn may_be_unused(&self, call: &Call, (row, at): (Row, Col)) -> bool {
+        let cell = |role| self.roles.cell(self.table, row, role);
+        let has_result = cell(Role::Result).is_some_and(|result| !is_zero(result));
+        let mut statuses = self.roles.all(Role::Status).iter();
+        let has_succeeded = statuses.any(|other| self.successes.contains(&(*other, call.f)));
+        let is_for_others = has_succeeded && self.successes.iter().any(|(own, _)| *own == at);
+        !self.successes.contains(&(at, call.f))
+            && match self.functions[call.f as usize].usage {
+                Usage::Asks => has_result || matches!(cell(Role::Value), Some(Value::Bool(_))),
+                Usage::Reads => has_result,
+                Usage::Writes => is_for_others,
+                _ => false,
+            }
     }
 
     /// Offers the stricter reading of a flag that is false. `is_ok` means that its name is `ok`.

@@ -247,7 +247,10 @@ impl Roles {
         }
         self.fill(table, Role::Start, by(Role::Start));
         if !self.has(Role::Duration) || !self.has(Role::Start) {
-            self.fill(table, Role::End, by(Role::End));
+            let start = self.one(Role::Start);
+            self.fill(table, Role::End, |column| {
+                by(Role::End)(column).filter(|_| !uses::is_result_before(table, column, start))
+            });
         }
         if self.has(Role::End) {
             self.fill(table, Role::Start, by(Role::Time));

@@ -4,6 +4,7 @@ use super::Roles;
 use crate::formats::layout::table::{Col, Column, Table};
 use crate::formats::lexicon::{self, Role, Usage};
 use crate::formats::map::word_of;
+use crate::formats::times::Written;
 use crate::formats::unused::names_node;
 use crate::history::Value;
 
@@ -50,6 +51,14 @@ pub(super) fn is_line_of_source(column: &Column) -> bool {
         })
     };
     lexicon::plain(&column.name) == "caller" && column.all(is_line)
+}
+
+/// Whether a field such as `ret` holds results, since its numbers are smaller than every start.
+pub(super) fn is_result_before(table: &Table, column: &Column, start: Option<Col>) -> bool {
+    let exact = |value: &Value| Written::of(value).map(|time| time.exact(1));
+    let starts = start.into_iter().flat_map(|at| &table.columns[at].words);
+    let earliest = starts.filter_map(exact).min();
+    Role::Result.fits(&column.name) && column.all(|value| exact(value) < earliest)
 }
 
 /// Whether a name is like `response_key`.
