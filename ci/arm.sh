@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests faultbench on 64-bit Arm, from an x86-64 machine. Cross-compiles the packages and the tests,
-# and runs ci/arm/checks.sh on Debian's kernel in QEMU. Needs Debian 12, root and micromamba.
+# and runs ci/arm/checks.sh on Debian's kernel in QEMU. Needs Debian 12, root, rustup and
+# micromamba.
 #
 #     ci/arm.sh               # all steps
 #     ci/arm.sh boot 'COMMAND'  # runs a shell command in the guest, with the last build
@@ -15,8 +16,7 @@ TIME_LIMIT=90m
 install_tools() {
     install_packages cpio gcc-aarch64-linux-gnu kmod libc6-dev-arm64-cross mmdebstrap \
         python3-venv qemu-system-arm qemu-user-static
-    # This is also the oldest Rust that faultbench supports.
-    install_from_conda arm-rust --no-deps {rust,rust-std-x86_64-unknown-linux-gnu,rust-std-$triple}=1.90.0
+    rustup target add $triple
     # Only Go 1.24 and Linux 6.12 or later take random bytes from the vDSO.
     install_from_conda arm-go --no-deps go=1.26
 }
@@ -40,7 +40,7 @@ make_root() {
 }
 
 build() (
-    export PATH=$PWD/target/arm-rust/bin:$PATH CARGO_TARGET_DIR=$work
+    export CARGO_TARGET_DIR=$work
     export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
     cargo test --locked --profile dist --target $triple --features databases --test host --test run --no-run \
         --message-format json-render-diagnostics >"$work/tests.json"

@@ -31,9 +31,9 @@ impl Seed {
         }
         state = mix(state ^ n);
         let mut leaf = [0; 32];
-        for chunk in leaf.chunks_exact_mut(8) {
+        for chunk in leaf.as_chunks_mut().0 {
             state = mix(state);
-            chunk.copy_from_slice(&state.to_le_bytes());
+            *chunk = state.to_le_bytes();
         }
         leaf
     }

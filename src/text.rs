@@ -4,6 +4,7 @@
 mod terminal;
 
 pub mod clip;
+pub(crate) mod digest;
 pub(crate) mod duration;
 pub(crate) mod file;
 pub(crate) mod json;

@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 360
     # The script installs Debian's packages, and the runs create namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns host --volume /tmp
     steps:
       - uses: actions/checkout@v5

@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 60
     # The script installs Debian's packages, and the tests create namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: 360
     # The script installs Debian's packages, and the tests create namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The Kubernetes cluster keeps its images in /tmp, which must not be an overlay.
       options: --privileged --init --cgroupns host --volume /var/lib/docker --volume /tmp
     env:

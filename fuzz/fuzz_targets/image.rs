@@ -24,8 +24,8 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let tar = with_checksums(bytes);
     let config = format!(
-        r#"{{"rootfs": {{"diff_ids": ["sha256:{:x}"]}}}}"#,
-        Sha256::digest(&tar)
+        r#"{{"rootfs": {{"diff_ids": ["sha256:{}"]}}}}"#,
+        hex::encode(Sha256::digest(&tar))
     );
     let manifest = br#"[{"Config": "config", "Layers": ["tar"]}]"#;
     let files = [

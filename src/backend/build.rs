@@ -18,6 +18,7 @@ use crate::plan::Setting;
 pub(crate) use crate::plan::digest::digest;
 use crate::plan::digest::{FileDigest, secret_digest};
 use crate::targets::{self, Target};
+use crate::text::digest::sha256;
 use crate::text::secret::syntax::Syntax;
 use crate::text::secret::{self, echoes};
 use named::Named;
@@ -134,10 +135,7 @@ pub(super) fn learn_secrets(setting: &Setting) {
 }
 
 fn combined(parts: impl Iterator<Item = String>) -> String {
-    format!(
-        "{:x}",
-        Sha256::digest(String::from_iter(BTreeSet::from_iter(parts)))
-    )
+    sha256(String::from_iter(BTreeSet::from_iter(parts)))
 }
 
 fn of_all(files: &[FileDigest]) -> FileDigest {
@@ -172,7 +170,7 @@ impl Digests {
                 hasher.update(sample);
             }
         }
-        FileDigest::without_secrets(format!("{:x}", hasher.finalize()))
+        FileDigest::without_secrets(hex::encode(hasher.finalize()))
     }
 
     pub(crate) fn identify(&mut self, setting: &Setting) -> Result<Identity, RunError> {

@@ -9,8 +9,6 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::build::named::Named;
 use super::build::{Build, Digests, learn_secrets};
 use super::echoes::{self, Reach};
@@ -18,6 +16,7 @@ use crate::plan::Setting;
 use crate::plan::digest::{FileDigest, digest};
 use crate::plan::manifest::{COPIES, LeftOut, MANIFEST, Manifest, Omission};
 use crate::targets;
+use crate::text::digest::sha256;
 use crate::text::file::replace;
 use crate::text::secret::files;
 use crate::text::secret::syntax::Syntax;
@@ -107,7 +106,7 @@ fn copy(
                 ),
                 kind: Omission::Other,
             }));
-        let original = format!("{:x}", Sha256::digest(&cleaned.bytes));
+        let original = sha256(&cleaned.bytes);
         if is_target {
             cleaned.bytes = without_own_dir(path, &String::from_utf8_lossy(&cleaned.bytes)).into();
         }

@@ -11,13 +11,10 @@ mod start;
 mod steps;
 
 use std::error::Error;
-use std::fs::{self, File};
-use std::io;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
-
-use sha2::{Digest, Sha256};
 
 use super::lifecycle::{Recorded, Running};
 use super::local::Local;
@@ -28,6 +25,7 @@ use crate::host::uml::{self, records};
 use crate::plan::virtual_time::UNSUPPORTED;
 use crate::plan::{Plan, Setting};
 use crate::runner::stop::{Stop, stop_pair};
+use crate::text::digest::sha256_of_file;
 use crate::verdict::results::{Results, VirtualRun};
 use crate::verdict::run_dir::RunDir;
 use exchange::KERNEL_LOG;
@@ -305,8 +303,5 @@ fn text(path: &Path) -> String {
 }
 
 fn sha256(path: &Path) -> Result<String, String> {
-    let mut hasher = Sha256::new();
-    let read = File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher));
-    read.map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    Ok(format!("{:x}", hasher.finalize()))
+    sha256_of_file(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }

@@ -25,7 +25,7 @@ use std::time::Duration;
 use faultbench_workloads::Workload;
 pub use faultbench_workloads::maelstrom::TARGET;
 use proptest::strategy::{Strategy, ValueTree};
-use rand::Rng;
+use rand::RngExt;
 
 use super::lifecycle::{Recorded, Running};
 use super::{Backend, RunError};

@@ -330,7 +330,7 @@ impl CampaignArgs {
                 passes: selection.passes(),
                 until_fails: self.until_fails,
                 watch: &mut |campaign, run| {
-                    status.update(campaign, Some(run).filter(|_| output.verbose > 0));
+                    status.update(campaign, (output.verbose > 0).then_some(run));
                     note(campaign);
                     saving.after_run(campaign, || home.save(campaign, selection))
                 },

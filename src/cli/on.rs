@@ -3,13 +3,13 @@
 mod running;
 
 use clap::{Args, ValueEnum};
-use sha2::{Digest, Sha256};
 
 use super::Failure;
 use crate::series::gate::engine::kubernetes::Kubernetes;
 use crate::series::gate::engine::slurm::Slurm;
 use crate::series::gate::engine::{Engine, Job};
 use crate::series::gate::resources::Resources;
+use crate::text::digest::sha256;
 pub use running::Running;
 
 #[derive(Args)]
@@ -64,6 +64,6 @@ pub fn program() -> Result<String, Failure> {
 /// A matrix in CI may submit gates of one name in the same second.
 pub fn job_tag() -> String {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
-    let digest = Sha256::digest(format!("{now:?} {}", std::process::id()));
-    format!("{digest:x}")[..Job::TAG_CHARS].to_owned()
+    let digest = sha256(format!("{now:?} {}", std::process::id()));
+    digest[..Job::TAG_CHARS].to_owned()
 }

@@ -1,6 +1,6 @@
 //! Named ways to choose the nodes or links that a fault targets. All fault families use them.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
 

@@ -5,7 +5,7 @@ mod damage;
 use std::fmt;
 use std::sync::Arc;
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::effects::{Data, Declaration, Effects, Links, Members, Milder, Process, StartMode};

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::effects::{
     Data, Declaration, Device, Effects, FollowUp, Links, Members, Milder, Process, StartMode,

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::fmt;
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::effects::{
     Data, Declaration, Device, Effects, Links, Members, Milder, Process, StartMode,

@@ -10,9 +10,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use crate::targets::ready::cache::in_cache;
+use crate::text::digest::sha256;
 
 const NOTES: &str = "scratch";
 
@@ -90,7 +89,7 @@ impl Note {
 }
 
 fn name_of(text: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(text))
+    sha256(text)
 }
 
 fn remove(path: &Path) -> io::Result<()> {

@@ -19,12 +19,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use archive::Archive;
 pub use config::Config;
 use layers::Flattener;
 
+use crate::text::digest::sha256;
 use crate::text::file::replace;
 pub use owners::{Owner, Owners};
 pub use sources::Source;
@@ -110,7 +109,7 @@ impl Store {
     fn add(&self, archive: &Archive, name: &str) -> Result<Image, String> {
         let listed = archive.image(name)?;
         let (_, layers) = config::parse(&listed.config)?;
-        let digest = format!("sha256:{:x}", Sha256::digest(&listed.config));
+        let digest = format!("sha256:{}", sha256(&listed.config));
         if layers.len() != listed.layers.len() {
             return Err(format!(
                 "the manifest lists {} layers, but the configuration lists {}",
@@ -138,8 +137,8 @@ impl Store {
     }
 
     fn note_of(&self, name: &str) -> PathBuf {
-        let hash = Sha256::digest(archive::full_name(name));
-        self.dir.join("names").join(format!("{hash:x}"))
+        let hash = sha256(archive::full_name(name));
+        self.dir.join("names").join(hash)
     }
 
     fn remember(&self, name: &str, digest: &str) -> io::Result<()> {

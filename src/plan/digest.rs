@@ -2,12 +2,10 @@
 //!
 //! Whoever has a file's SHA-256, and a copy that lacks only the password, can test guesses.
 
-use std::fs::{self, File};
-use std::io;
+use std::fs;
 use std::path::Path;
 
-use sha2::{Digest, Sha256};
-
+use crate::text::digest::{sha256, sha256_of_file};
 use crate::text::secret::files;
 
 /// A larger file is neither copied nor searched for secrets.
@@ -29,15 +27,14 @@ pub(crate) struct FileDigest {
 
 /// A program that only its owner can read is known by its size.
 pub(crate) fn digest(path: &Path) -> String {
-    let mut hasher = Sha256::new();
-    match File::open(path).and_then(|mut file| io::copy(&mut file, &mut hasher)) {
-        Ok(_) => format!("{:x}", hasher.finalize()),
+    match sha256_of_file(path) {
+        Ok(digest) => digest,
         Err(_) => path.metadata().map_or(0, |it| it.len()).to_string(),
     }
 }
 
 pub(crate) fn secret_digest(secret: impl AsRef<[u8]>) -> String {
-    format!("{:.SECRET_DIGEST_CHARS$x}", Sha256::digest(secret))
+    sha256(secret)[..SECRET_DIGEST_CHARS].to_owned()
 }
 
 impl FileDigest {
@@ -63,7 +60,7 @@ impl FileDigest {
         let is_one_line = is_text && !bytes.is_empty() && !bytes.trim_ascii().contains(&b'\n');
         let is_secret = match files::clean(path, &bytes) {
             Ok(cleaned) if !cleaned.values.is_empty() => {
-                digest.public = format!("{:x}", Sha256::digest(cleaned.bytes));
+                digest.public = sha256(cleaned.bytes);
                 digest.secrets = cleaned.values.iter().map(secret_digest).collect();
                 false
             }

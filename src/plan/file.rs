@@ -9,11 +9,11 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use version1::OldFault;
 
 use super::{OPS_MAX, PLAN_VERSION, Plan, PlanError, PlannedFault, PlannedOp, Setting};
+use crate::text::digest::sha256_of_output;
 use crate::text::file::{Replacement, editable};
 use crate::text::json;
 
@@ -83,9 +83,7 @@ impl Plan {
 
     /// The SHA-256 of the plan's file.
     pub fn hash(&self) -> String {
-        let mut hasher = Sha256::new();
-        self.write(&mut hasher).expect("hashing cannot fail");
-        format!("{:x}", hasher.finalize())
+        sha256_of_output(|hasher| self.write(hasher)).expect("hashing cannot fail")
     }
 
     pub fn save(&self, path: &Path) -> Result<(), String> {

@@ -1,7 +1,7 @@
 //! A random fault mix for each run, following *Groce et al., Swarm Testing* (ISSTA 2012). Using a
 //! few kinds of faults per run finds more bugs than using every kind in every run.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::SliceRandom;
 
 use crate::faults::FAMILIES;

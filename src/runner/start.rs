@@ -34,7 +34,7 @@ impl StartAllowance {
         let longer = |before: u64| Some((before * 2).clamp(LEAST_MS, MOST_MS));
         let _ = self
             .milliseconds
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, longer);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, longer);
     }
 }
 

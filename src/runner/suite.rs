@@ -12,7 +12,7 @@ use faultbench_workloads::suite::{Prefix, Suite, TestCommand};
 use faultbench_workloads::{Call, Failure, Outcome};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::json;
 use tokio::sync::{RwLock, watch};
 use tokio::time::{sleep, sleep_until};

@@ -182,7 +182,7 @@ fn a_part_of_the_key_may_be_left_out_if_it_is_the_default() {
                 _ => ("read", if leaks { last } else { number - 2 }),
             };
             let part = if part.is_null() { String::new() } else { format!(r#","{name}":{part}"#) };
-            let [asked, answered] = [Some(value).filter(|_| f == "write"), Some(value)]
+            let [asked, answered] = [(f == "write").then_some(value), Some(value)]
                 .map(|value| format!(r#"{},"key":"a"{part}"#, json!(value)));
             (number as i64 / 3 % 2, f, asked, answered)
         };

@@ -2,7 +2,7 @@
 
 use faultbench_checkers::check::report::Validity;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::layouts::history::{self, Call, History, Outcome, Random};

@@ -42,7 +42,7 @@ fn split_time(text: &str) -> Option<(&str, i64)> {
     let before = whole.trim_end_matches(|it: char| it.is_ascii_digit());
     let before = before.strip_suffix('-').unwrap_or(before);
     let digits = [&whole[before.len()..], fraction].concat();
-    Some((before, digits.parse().ok()?)).filter(|_| fraction.len() == DIGITS_MAX)
+    (fraction.len() == DIGITS_MAX).then_some((before, digits.parse().ok()?))
 }
 
 /// The digits that keep a time below a millisecond from looking like zero. It gets two that count.

@@ -28,7 +28,7 @@ pub(super) static CSV: Format = Format {
     writer: None,
 };
 
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 /// How many lines may precede the header.
 const TITLE_LINES_MAX: usize = 20;
 const COLUMNS_MIN: usize = 3;

@@ -212,7 +212,7 @@ impl<'t> Cursor<'t> {
                 ParseError::bad(escape_at, "a character, not an unpaired UTF-16 surrogate")
             });
         }
-        for expected in [b'\\', b'u'] {
+        for expected in *b"\\u" {
             if self.peek() != Some(expected) {
                 return Err(self.unexpected(PAIR));
             }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
 
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 
 use super::member::Member;
 use crate::host::container::{Mount, Source};

@@ -13,7 +13,7 @@ use faultbench_workloads::Workload;
 use faultbench_workloads::maelstrom::Exercise;
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
-use rand::Rng;
+use rand::RngExt;
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, timeout_at};
 

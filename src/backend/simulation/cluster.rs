@@ -13,7 +13,7 @@ use faultbench_stores::simulation::Nodes;
 use faultbench_stores::store::CallError;
 use faultbench_workloads::Call;
 use futures_util::future::{BoxFuture, join_all};
-use rand::RngCore;
+use rand::Rng;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::wires::Wires;

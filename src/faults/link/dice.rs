@@ -4,7 +4,7 @@
 //! same random values, regardless of the conditions that applied to earlier packets.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 use super::Link;
 use super::conditions::{Delay, Distribution, Loss};

@@ -189,7 +189,7 @@ mod tests {
         data[..4].copy_from_slice(&(call as u32).to_le_bytes());
         data[4..8].copy_from_slice(&architecture.to_le_bytes());
         data[8..16].copy_from_slice(&ip.to_le_bytes());
-        for (place, argument) in data[16..].chunks_exact_mut(8).zip(arguments) {
+        for (place, argument) in data[16..].as_chunks_mut::<8>().0.iter_mut().zip(arguments) {
             place.copy_from_slice(&argument.to_le_bytes());
         }
         let program = program(&[]);

@@ -76,7 +76,7 @@ pub(super) fn symbols(file: &[u8]) -> Option<Vec<Symbol<'_>>> {
     let (start, table) = part(dynsym)?;
     let (_, names) = part(headers.nth(u32_at(file, dynsym + 40)? as usize)?)?;
     let mut found = Vec::new();
-    for (index, entry) in table.chunks_exact(SYMBOL_BYTES).enumerate() {
+    for (index, entry) in table.as_chunks::<SYMBOL_BYTES>().0.iter().enumerate() {
         let section = u16_at(entry, 6)?;
         if section != SHN_UNDEF && section != SHN_ABS {
             let name = names.get(u32_at(entry, 0)? as usize..)?;

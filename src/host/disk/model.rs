@@ -300,7 +300,7 @@ impl Model {
         dropped.sort_by_key(|(file, _)| **file);
         let dropped = dropped.into_iter().filter_map(|(file, it)| it.crash(*file));
         state.files.extend(dropped);
-        state.left_by = Some(left_by).filter(|_| !is_first);
+        state.left_by = (!is_first).then_some(left_by);
         state
     }
 

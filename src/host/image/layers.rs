@@ -85,7 +85,7 @@ impl Flattener {
         })?;
         io::copy(&mut layer, &mut io::sink())?;
         self.bytes_left = self.bytes_left.min(layer.left);
-        let found = format!("sha256:{:x}", layer.hasher.finalize());
+        let found = format!("sha256:{}", hex::encode(layer.hasher.finalize()));
         if found != digest {
             return Err(io::Error::other(format!(
                 "its digest is {found}, but the image expects {digest}; save the image again"

@@ -45,7 +45,7 @@ fn files(all: &[(String, Vec<u8>)]) -> Vec<u8> {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    format!("sha256:{:x}", Sha256::digest(bytes))
+    format!("sha256:{}", sha256(bytes))
 }
 
 fn config(layers: &[Vec<u8>]) -> Vec<u8> {

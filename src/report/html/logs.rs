@@ -214,7 +214,12 @@ mod tests {
         let text = "<".repeat(100) + "\n";
         let pieces = Vec::from_iter((0..100).map(|time| (time, "n1", text.as_str())));
         let logs = Logs::open(&logged(dir.path(), &pieces));
-        let pane = LogPane::within(&logs, &[50..=51], |line| line.time_ns == 7, 3500);
+        let pane = LogPane::within(
+            &logs,
+            std::slice::from_ref(&(50..=51)),
+            |line| line.time_ns == 7,
+            3500,
+        );
         let data = pane.data(0);
         assert_eq!(data.at, [7, 49, 50, 51, 52]);
         assert_eq!(data.rare, [1, 0, 0, 0, 0]);

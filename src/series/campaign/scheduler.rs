@@ -15,7 +15,7 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use faultbench_checkers::history::sorting::sort_few;
-use rand::Rng;
+use rand::RngExt;
 
 use super::cases::space::{Draft, Space};
 use super::ledger::Ledger;

@@ -1,6 +1,6 @@
 //! Makes a branch of a plan: the same plan until some time, and another future.
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::plan::Plan;
 use crate::plan::schedule::PlannedFault;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use faultbench_checkers::check::suite::NAME as ANY_SUITE;
 use faultbench_checkers::eventual;
 use faultbench_workloads::workload_named;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::{RunSpec, Schedule, in_memory};

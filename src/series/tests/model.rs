@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 use faultbench_checkers::check::report::Validity;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 

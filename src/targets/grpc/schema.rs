@@ -199,7 +199,7 @@ pub fn contents(path: &Path) -> Result<Vec<u8>, String> {
 pub fn text_of(bytes: &[u8]) -> String {
     let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         String::from_utf16_lossy(&Vec::from_iter(
-            rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])),
+            rest.as_chunks().0.iter().copied().map(unit),
         ))
     };
     match bytes {

@@ -93,7 +93,9 @@ fn items(reply: &Reply) -> &[Reply] {
 /// RESP2 has a map as a list of names and values.
 fn field<'a>(map: &'a Reply, name: &str) -> &'a Reply {
     let found = items(map)
-        .chunks_exact(2)
+        .as_chunks::<2>()
+        .0
+        .iter()
         .find(|it| it[0].text() == Some(name));
     found.map_or(&Reply::Nil, |it| &it[1])
 }
@@ -107,7 +109,7 @@ fn command_name(reply: &Reply) -> String {
 }
 
 fn add_commands(docs: &Reply, all: &mut BTreeMap<String, Command>) {
-    for pair in items(docs).chunks_exact(2) {
+    for pair in items(docs).as_chunks::<2>().0 {
         let (name, subcommands) = (command_name(&pair[0]), field(&pair[1], "subcommands"));
         add_commands(subcommands, all);
         if items(subcommands).is_empty() {

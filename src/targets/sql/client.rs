@@ -167,7 +167,7 @@ impl SqlClient {
             Err(SqlError::Declined(_)) => connection.run("ROLLBACK").await.is_ok(),
             Err(_) => false,
         };
-        self.open[purpose] = Some(connection).filter(|_| is_clean);
+        self.open[purpose] = is_clean.then_some(connection);
         made.unwrap_or_else(|error| error.outcome(call))
     }
 }

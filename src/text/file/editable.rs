@@ -5,9 +5,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::replace;
+
+use crate::text::digest::sha256;
 
 /// Has the SHA-256 of each such file in its directory, as faultbench wrote it.
 const WRITTEN: &str = "written.json";
@@ -18,7 +18,7 @@ pub(crate) fn write(wanted: &Path, bytes: &[u8]) -> io::Result<PathBuf> {
     let list = wanted.with_file_name(WRITTEN);
     let written = serde_json::from_slice(&fs::read(&list).unwrap_or_default());
     let mut written: BTreeMap<String, String> = written.unwrap_or_default();
-    let digest = |bytes: &[u8]| format!("{:x}", Sha256::digest(bytes));
+    let digest = |bytes: &[u8]| sha256(bytes);
     let [stem, extension] =
         [wanted.file_stem(), wanted.extension()].map(|it| it.unwrap_or_default().display());
     let mut name = format!("{stem}.{extension}");

@@ -8,9 +8,8 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use sha2::{Digest, Sha256};
-
 use super::{Secret, all_in, filled, from_environment};
+use crate::text::digest::sha256;
 
 pub(crate) const FOLDER: &str = ".secrets";
 
@@ -22,8 +21,8 @@ fn file(store: &Path, owner: &Path) -> PathBuf {
         .canonicalize()
         .ok()
         .and_then(|it| owner.strip_prefix(it).ok());
-    let hash = Sha256::digest(below.unwrap_or(owner).as_os_str().as_encoded_bytes());
-    store.join(FOLDER).join(format!("{hash:.32x}.json"))
+    let hash = sha256(below.unwrap_or(owner).as_os_str().as_encoded_bytes());
+    store.join(FOLDER).join(format!("{hash:.32}.json"))
 }
 
 /// The value that was kept for a path, or for a directory above it.

@@ -94,7 +94,7 @@ fn telling_lines_outrank_the_echoes_of_a_fault() {
         (30, "n2", "ERROR entry 9 is absent\n"),
     ];
     let logs = Logs::open(&logged(dirs[0].path(), &pieces));
-    let mut baseline = Baseline::of_quiet_periods(&logs, &[10..=20]);
+    let mut baseline = Baseline::of_quiet_periods(&logs, std::slice::from_ref(&(10..=20)));
     let passing = logged(dirs[1].path(), &[(1, "n3", "ERROR election lost\n")]);
     baseline.add([passing].into_iter());
     let window = Window {

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::formats::Map;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::history::Random;
 use super::{analyse_source, request, seeds, source};

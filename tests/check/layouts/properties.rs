@@ -3,7 +3,7 @@
 use faultbench::verdict::analysis::Source;
 use faultbench_checkers::check::report::Validity;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::history::{self, History, Random};

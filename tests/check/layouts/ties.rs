@@ -3,7 +3,7 @@
 use faultbench::verdict::analysis::{Examples, Request, analyse_source};
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::consistency::Model;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use super::history::Random;

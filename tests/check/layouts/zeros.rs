@@ -3,7 +3,7 @@
 
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::formats::Map;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::history::Random;

@@ -77,7 +77,7 @@ impl Layer {
 
     fn with_digest(self) -> (Vec<u8>, String) {
         let bytes = self.finish();
-        let digest = format!("sha256:{:x}", Sha256::digest(&bytes));
+        let digest = format!("sha256:{}", hex::encode(Sha256::digest(&bytes)));
         (bytes, digest)
     }
 }

@@ -5,7 +5,7 @@ use std::fs;
 use faultbench::plan::Plan;
 use faultbench::plan::virtual_time::Reseed;
 use faultbench::seed::Seed;
-use rand::Rng;
+use rand::RngExt;
 use serde_json::{Value, json};
 
 use super::with_kernel;
@@ -57,7 +57,7 @@ pub fn edits_keep_the_history_before_them() -> Outcome {
     Ok(())
 }
 
-fn edit(plan: &mut Plan, at_ms: u64, kind: u64, rng: &mut impl Rng) {
+fn edit(plan: &mut Plan, at_ms: u64, kind: u64, rng: &mut impl RngExt) {
     let later = plan.ops.partition_point(|op| op.at_us < at_ms * 1000);
     match kind % 7 {
         0 => {

@@ -223,7 +223,7 @@ impl Generator {
         let sent = drawn.iter().filter_map(|own| remembered.fill(own));
         let dump = GrammarCall::Dump(self.dump(group, &remembered));
         // Nothing would give the store its time before this dump.
-        let dump = Some(dump).filter(|_| self.settle().is_zero() || group.0 < GROUPS_MAX);
+        let dump = (self.settle().is_zero() || group.0 < GROUPS_MAX).then_some(dump);
         sent.map(GrammarCall::Op)
             .chain(dump)
             .map(Call::from)

@@ -147,7 +147,7 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
                 balance += if has_key(table, call, &asked, key) { 1 } else { -1 };
             }
         }
-        Some(balance).filter(|_| !asked.is_empty())
+        (!asked.is_empty()).then_some(balance)
     };
     for at in answered {
         match balance(at) {

@@ -24,10 +24,30 @@ pub struct NewInode {
 pub enum Kind {
     Directory,
     Symlink(PathBuf),
-    /// The mode has the type: a regular file, a pipe, a socket or this device.
+    /// A regular file, a pipe, a socket or this device.
     Other {
+        kind: FileType,
         device: u32,
     },
+}
+
+impl Kind {
+    pub const REGULAR_FILE: Kind = Kind::Other {
+        kind: FileType::RegularFile,
+        device: 0,
+    };
+}
+
+fn type_on_host(kind: FileType) -> rustix::fs::FileType {
+    match kind {
+        FileType::NamedPipe => rustix::fs::FileType::Fifo,
+        FileType::CharDevice => rustix::fs::FileType::CharacterDevice,
+        FileType::BlockDevice => rustix::fs::FileType::BlockDevice,
+        FileType::Directory => rustix::fs::FileType::Directory,
+        FileType::RegularFile => rustix::fs::FileType::RegularFile,
+        FileType::Symlink => rustix::fs::FileType::Symlink,
+        FileType::Socket => rustix::fs::FileType::Socket,
+    }
 }
 
 pub struct Listed {
@@ -108,8 +128,8 @@ impl Backing {
                 mode |= inherited;
             }
             Kind::Symlink(target) => symlink(target, path)?,
-            Kind::Other { device } => {
-                let kind = rustix::fs::FileType::from_raw_mode(mode);
+            Kind::Other { kind, device } => {
+                let kind = type_on_host(*kind);
                 mknodat(CWD, path, kind, Mode::from_raw_mode(mode), (*device).into())?;
             }
         }

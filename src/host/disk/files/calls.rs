@@ -3,7 +3,6 @@
 use std::ffi::OsStr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::SystemTime;
 use std::{fs, io};
 
 use fuser::*;
@@ -32,10 +31,10 @@ fn link(dir: INodeNo, name: &OsStr) -> Link {
     }
 }
 
-fn new_inode(kind: Kind, mode: u32, Owner { uid, gid }: Owner) -> NewInode {
+fn new_inode(kind: Kind, mode: Mode, Owner { uid, gid, .. }: Owner) -> NewInode {
     NewInode {
         kind,
-        mode,
+        mode: mode.bits().into(),
         uid,
         gid,
     }
@@ -47,6 +46,9 @@ fn is_acl(name: &OsStr) -> bool {
 
 impl Filesystem for Files {
     fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // With this, the parts of a large write could arrive out of order, and a short write to a
+        // full disk would become an I/O error.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
         // Without this, the kernel asks for a file's capabilities before every write.
         let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
         let mapping = config.add_capabilities(InitFlags::FUSE_DIRECT_IO_ALLOW_MMAP);
@@ -76,28 +78,18 @@ impl Filesystem for Files {
         &self,
         _: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        accessed: Option<TimeOrNow>,
-        modified: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         drops_privileges: bool,
         reply: ReplyAttr,
     ) {
-        let inode = Inode(ino.0);
+        let (inode, size) = (Inode(ino.0), changes.size);
         let new = NewAttributes {
-            mode,
-            uid,
-            gid,
-            accessed,
-            modified,
+            mode: changes.mode.map(|mode| mode.bits().into()),
+            uid: changes.uid,
+            gid: changes.gid,
+            accessed: changes.atime,
+            modified: changes.mtime,
             drops_privileges,
         };
         let set = move |host: &mut Backing| {
@@ -125,13 +117,15 @@ impl Filesystem for Files {
         _: &Request,
         dir: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        kind: FileType,
+        mode: Mode,
+        _: Mode,
         device: u32,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let new = new_inode(Kind::Other { device }, mode, owner);
+        let new = new_inode(Kind::Other { kind, device }, mode, owner);
         self.create_inode(link(dir, name), new, replies::entry(reply));
     }
 
@@ -140,9 +134,10 @@ impl Filesystem for Files {
         _: &Request,
         dir: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let new = new_inode(Kind::Directory, mode, owner);
@@ -156,9 +151,10 @@ impl Filesystem for Files {
         name: &OsStr,
         target: &Path,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let new = new_inode(Kind::Symlink(target.to_owned()), 0, owner);
+        let new = new_inode(Kind::Symlink(target.to_owned()), Mode::empty(), owner);
         self.create_inode(link(dir, name), new, replies::entry(reply));
     }
 
@@ -167,14 +163,15 @@ impl Filesystem for Files {
         _: &Request,
         dir: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        let new = new_inode(Kind::Other { device: 0 }, mode, owner);
+        let new = new_inode(Kind::REGULAR_FILE, mode, owner);
         let reply = replies::created(reply, Arc::clone(&self.shared), self.open_flags());
         self.create_inode(link(dir, name), new, reply);
     }
@@ -183,14 +180,15 @@ impl Filesystem for Files {
         &self,
         _: &Request,
         dir: INodeNo,
-        mode: u32,
-        _: u32,
-        _: i32,
+        mode: Mode,
+        _: Mode,
+        _: OpenFlags,
         _: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        let new = new_inode(Kind::Other { device: 0 }, mode, owner);
+        let new = new_inode(Kind::REGULAR_FILE, mode, owner);
         let create = move |host: &mut Backing, _| host.create_unnamed(Inode(dir.0), &new);
         let reply = replies::created(reply, Arc::clone(&self.shared), self.open_flags());
         let call = Call {
@@ -334,11 +332,11 @@ impl Filesystem for Files {
         _: FileHandle,
         offset: u64,
         bytes: u64,
-        mode: i32,
+        mode: fuser::FallocateFlags,
         reply: ReplyEmpty,
     ) {
         let file = Inode(ino.0);
-        let flags = FallocateFlags::from_bits_retain(mode);
+        let flags = FallocateFlags::from_bits_retain(mode.bits());
         let allocate =
             move |host: &mut Backing, _| host.allocate(file, offset..offset + bytes, flags);
         let mut call = self.on_file(Operation::Truncate, FileOp::Resize, file);
@@ -351,21 +349,19 @@ impl Filesystem for Files {
         self.watched(call, allocate, replies::empty(reply));
     }
 
-    /// The kernel asks only for `SEEK_DATA` and `SEEK_HOLE`.
     fn lseek(
         &self,
         _: &Request,
         ino: INodeNo,
         _: FileHandle,
-        offset: i64,
-        whence: i32,
+        offset: u64,
+        whence: Whence,
         reply: ReplyLseek,
     ) {
-        let from = if whence == libc::SEEK_DATA { SeekFrom::Data } else { SeekFrom::Hole };
-        let find =
-            |host: &mut Backing| Ok(seek(host.descriptor(Inode(ino.0))?, from(offset as u64))?);
+        let from = if whence == Whence::Data { SeekFrom::Data } else { SeekFrom::Hole };
+        let find = |host: &mut Backing| Ok(seek(host.descriptor(Inode(ino.0))?, from(offset))?);
         answer!(reply, self.shared.on_host("lseek", find), |it| reply
-            .offset(it as i64));
+            .offset(it));
     }
 
     fn fsync(&self, by: &Request, ino: INodeNo, _: FileHandle, is_data: bool, reply: ReplyEmpty) {
@@ -446,8 +442,9 @@ impl Filesystem for Files {
         ino: INodeNo,
         name: &OsStr,
         value: &[u8],
-        flags: i32,
+        flags: fuser::XattrFlags,
         _: u32,
+        _: bool,
         reply: ReplyEmpty,
     ) {
         if is_acl(name) {
@@ -456,7 +453,7 @@ impl Filesystem for Files {
             }
             return reply.error(Errno::EOPNOTSUPP);
         }
-        let flags = XattrFlags::from_bits_retain(flags as u32);
+        let flags = XattrFlags::from_bits_retain(flags.bits().cast_unsigned());
         let set = |host: &mut Backing| host.set_extended(Inode(ino.0), name, Some(value), flags);
         replies::empty(reply)(self.shared.on_host("setxattr", set));
     }

@@ -1,6 +1,6 @@
 //! The choices that lead to one crash state, and ways to make them.
 
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::{CrashState, Inode, Model};

@@ -45,8 +45,8 @@ fn carry_out(disk: &mut Backing, acts: &[(u8, Act)]) {
         name: char::from(b'x' + name).to_string().into(),
     };
     let new = NewInode {
-        kind: Kind::Other { device: 0 },
-        mode: libc::S_IFREG | 0o640,
+        kind: Kind::REGULAR_FILE,
+        mode: 0o640,
         uid: nix::unistd::getuid().as_raw(),
         gid: nix::unistd::getgid().as_raw(),
     };

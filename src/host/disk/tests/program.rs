@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use nix::fcntl::{FallocateFlags, fallocate};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 

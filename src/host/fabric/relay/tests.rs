@@ -348,7 +348,7 @@ fn exchanges() -> impl Strategy<Value = Vec<Vec<u8>>> {
 /// Returns the number of HTTP requests whose answer the relay has seen.
 async fn talk(turns: &[Vec<u8>], sizes: &[usize]) -> u32 {
     let mut it = armed(RequestFault::Reset, "after request:*", 1000).await;
-    for turn in turns.chunks_exact(2) {
+    for turn in turns.as_chunks::<2>().0 {
         passes(&mut it.caller, &mut it.callee, &turn[0], sizes).await;
         passes(&mut it.callee, &mut it.caller, &turn[1], sizes).await;
     }

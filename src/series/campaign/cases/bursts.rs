@@ -1,7 +1,7 @@
 //! The cheapest test: many operations at full speed, a kill of all nodes, and a comparison, several
 //! times in the life of one cluster.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::classes::known;

@@ -5,7 +5,7 @@ mod tours;
 use std::fmt;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde::Serialize;
 
@@ -221,7 +221,7 @@ impl CrashStates {
 
     /// Which operation of its commit an error hits. Writes take turns: the last, the first, and
     /// one in the middle.
-    fn nth(&self, operation: Operation, error: u64, rng: &mut impl Rng) -> u32 {
+    fn nth(&self, operation: Operation, error: u64, rng: &mut impl RngExt) -> u32 {
         let writes = self
             .states
             .commit_writes

@@ -9,7 +9,7 @@ mod states;
 use std::collections::BTreeSet;
 
 use faultbench_checkers::history::sorting::sort_few;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use faultbench_checkers::history::sorting::sort_few;
 use faultbench_workloads::{Pace, Paces, key_value};
-use rand::Rng;
+use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::classes::{Classes, known};

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use faultbench_checkers::dumps::PARTIAL;
 use faultbench_checkers::history::sorting::sort_few;
-use rand::Rng;
+use rand::RngExt;
 
 use crate::faults::crash_states::Flaw;
 use crate::seed::Seed;

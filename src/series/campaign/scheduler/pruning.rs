@@ -112,7 +112,7 @@ impl Pruning {
 mod tests {
     use std::fs;
 
-    use rand::RngCore;
+    use rand::Rng;
 
     use super::*;
     use crate::seed::Seed;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use faultbench_checkers::dumps::GROUP;
 use faultbench_workloads::grammar::{GrammarCall, Operation, Source};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::seed::Seed;
 use crate::text::names::Name;

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io::{Write, stdin, stdout};
 use std::path::PathBuf;
 
-use redb::{Database, ReadableDatabase, TableDefinition};
+use redb::{CompactionMode, Database, ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::{Value, from_value, json};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
@@ -51,7 +51,7 @@ fn call(engine: &mut Option<Database>, f: &str, value: Value) -> Result<Option<V
             }
             return Ok(Some(rows.into()));
         }
-        ("maintain", Some(db)) => db.compact().map(drop)?,
+        ("maintain", Some(db)) => db.compact(CompactionMode::Balanced).map(drop)?,
         // Each request of the workload `api` names another function, as in `get "a"`.
         ("requests", _) => {
             let mut responses = Vec::new();

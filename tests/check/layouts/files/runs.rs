@@ -4,7 +4,7 @@
 use faultbench_checkers::formats::{ReadOptions, open};
 use faultbench_checkers::registry::model_named;
 use faultbench_checkers::{Op, OpType};
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use crate::layouts::history::Random;

@@ -79,7 +79,7 @@ impl Store<'_> {
         }
         let version = if is_wrong { (self.2 + random.below(3) as i64 - 1).max(1) } else { self.2 };
         let is_told = random.below(self.0.vague) > 0 && Some(version) != call.expected;
-        call.version = Some(version).filter(|_| is_told && call.found.or(call.written).is_some());
+        call.version = (is_told && call.found.or(call.written).is_some()).then_some(version);
         if call.written.is_none() && call.found == Some(0) {
             call.version = None;
         }

@@ -59,7 +59,10 @@ pub struct Connection {
 
 fn settings(payload: &[u8]) -> impl Iterator<Item = (u16, u32)> {
     payload
-        .chunks_exact(SETTING_BYTES)
+        .as_chunks::<SETTING_BYTES>()
+        .0
+        .iter()
+        .map(|setting| &setting[..])
         .map(|mut it| (it.get_u16(), it.get_u32()))
 }
 

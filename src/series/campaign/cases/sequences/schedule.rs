@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use faultbench_checkers::history::sorting::sort_few;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand_chacha::ChaCha8Rng;
 
