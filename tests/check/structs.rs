@@ -129,6 +129,26 @@ fn a_result_under_an_unknown_name_is_not_replaced_by_an_unused_argument() {
 }
 
 #[test]
+fn a_counter_that_is_always_0_may_have_its_total_in_another_field() {
+    let calls = [
+        json!({ "op": "add", "delta": 2, "got": 0 }),
+        json!({ "op": "get", "delta": 0, "got": 2 }),
+    ];
+    let history = with_all_fields(json!({}), &calls);
+    expect(&[], &history, 2, "valid with --map 'result=got'");
+}
+
+#[test]
+fn an_update_may_leave_the_result_of_a_lookup_at_false() {
+    let calls = [
+        json!({ "op": "add" }),
+        json!({ "op": "contains", "result": true }),
+    ];
+    let history = with_all_fields(json!({ "ok": true, "result": false }), &calls);
+    expect(&[], &history, 2, "valid with --map 'void=add'");
+}
+
+#[test]
 fn a_flag_may_be_left_out_beside_one_that_every_call_has() {
     let swapped = json!({ "op": "cas", "old": "a", "new": "b", "succeeded": true });
     let refused = json!({ "op": "cas", "old": "a", "new": "c" });

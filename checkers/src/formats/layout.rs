@@ -310,7 +310,7 @@ impl Layout {
         Ok(Gaps {
             argument: bare_write.filter(|_| !has_argument),
             result: !has_result,
-            data: !has_result || !has_data,
+            data: !has_data,
         })
     }
 

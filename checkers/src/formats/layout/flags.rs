@@ -68,6 +68,10 @@ pub(super) fn assign(
             Usage::Updates | Usage::Other => (flags.iter().find(is_set))
                 .or_else(|| file.of_removal((function, habits), flags, guesses)),
         };
+        let is_always_false = habits.has_result_field && !habits.has_other_than_false;
+        if function.usage == Usage::Updates && flag.is_none() && is_always_false {
+            guesses.rivals.extend(file.as_unused(function, roles));
+        }
         habits.flag = flag.map(|flag| flag.column);
     }
 }
@@ -185,6 +189,20 @@ impl File<'_> {
             question: format!("whether the result 0 of `{f}` means false"),
             this: Map::of_void(f),
             other: Map::of_flag(f),
+            is_stricter: false,
+        })
+    }
+
+    /// The reading in which a result that is always false is unused, since a status has the answer.
+    fn as_unused(&self, function: &Function, roles: &Roles) -> Option<Rival> {
+        let (f, map) = (&*function.name, &self.table.map);
+        let mut statuses = roles.all(Role::Status).iter();
+        let has_flag = statuses.any(|at| lexicon::flag(&self.table.columns[*at].name).is_some());
+        let is_asked = self.functions.iter().any(|own| own.usage == Usage::Asks);
+        (has_flag && is_asked && !map.is_void(f) && !map.answers_flag(f)).then(|| Rival {
+            question: format!("whether `{f}` uses its result, which is always false"),
+            this: Map::of_flag(f),
+            other: Map::of_void(f),
             is_stricter: false,
         })
     }

@@ -18,6 +18,7 @@ pub(super) struct Habits {
     pub has_result_field: bool,
     /// Whether any result is neither zero nor an empty string.
     pub has_results: bool,
+    pub has_other_than_false: bool,
     /// Whether any result is the number 0.
     pub has_zeros: bool,
     /// Whether any result is neither zero nor 1.
@@ -46,6 +47,7 @@ impl Habits {
     /// `left_out` stands for an amount that the call lacks.
     fn see_result(&mut self, result: &Value, argument: Option<&Value>, left_out: i64) {
         self.has_result_field = true;
+        self.has_other_than_false |= *result != Value::Bool(false);
         self.has_zeros |= *result == Value::Int(0);
         self.has_results |= !is_zero(result);
         self.has_other_than_counts |= !is_zero(result) && *result != Value::Int(1);

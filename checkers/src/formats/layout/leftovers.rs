@@ -23,7 +23,7 @@ pub(super) struct Gaps {
     pub argument: Option<Row>,
     /// Whether no read has a result.
     pub result: bool,
-    /// The same, or whether reads only have 0 or "" in a field that is for arguments too.
+    /// Whether reads have at most 0 or "", in a field that is for arguments too.
     pub data: bool,
 }
 
@@ -76,15 +76,7 @@ pub(super) fn settle(
     let totals = Spread::of_all(calls);
     let left = roles.left(table);
     if let Some(row) = gaps.argument {
-        let here = left.iter().filter(|(at, _)| table.cell(row, *at).is_some());
-        let places = here.flat_map(|(at, _)| table.lineage(*at));
-        let choices = places.map(|at| Map::of_field(Role::Value, &table.columns[at].path));
-        let choices = choices.chain((!gaps.result).then(zeros::of_values));
-        let words = [
-            "a write without a value",
-            "a field that says what was written",
-        ];
-        return Err(Refusal::of(table, row, words, choices));
+        return Err(without_argument(table, &left, row, gaps));
     }
     let unused = watch(data, calls, clock, &left, None);
     let keys = roles
@@ -112,6 +104,8 @@ pub(super) fn settle(
             let process = Map::of_field(Role::Process, &column.path);
             readings.extend(Reading::both_ways("the client", Role::Process, process));
         }
+        let may_hold_data =
+            (gaps.result || gaps.data) && !is_duration && may_hold_data(table, roles, (at, spread));
         let is_needed = could_be_old(table, roles, spread)
             || could_be_amount((table, roles), calls, at)
             || calls.have_overlapped && is_everywhere;
@@ -121,17 +115,30 @@ pub(super) fn settle(
         let is_covered = roles.are_standard
             || is_of_errors && readings.is_empty()
             || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
-        let may_hold_data = gaps.data && !is_duration && may_hold_data(table, roles, (at, spread));
+        let is_result = may_hold_data && (gaps.result || holds_written_values(data, calls, at));
         if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
-            || may_hold_data
+            || is_result
             || !is_harmless && (is_needed || !is_covered)
         {
             return Err(refusal((data, calls), (at, spread), &keys, &readings));
         }
+        rivals.extend(may_hold_data.then(|| as_result(&column.path)));
         rivals.extend(Reading::offer(&column.path, readings));
     }
     rivals.extend(as_keys(data, calls, clock, &keys));
     Ok((rivals, left.into_iter().map(|(at, _)| at).collect()))
+}
+
+fn without_argument(table: &Table, left: &[(Col, &Column)], row: Row, gaps: &Gaps) -> Refusal {
+    let here = left.iter().filter(|(at, _)| table.cell(row, *at).is_some());
+    let places = here.flat_map(|(at, _)| table.lineage(*at));
+    let choices = places.map(|at| Map::of_field(Role::Value, &table.columns[at].path));
+    let choices = choices.chain((!gaps.result).then(zeros::of_values));
+    let words = [
+        "a write without a value",
+        "a field that says what was written",
+    ];
+    Refusal::of(table, row, words, choices)
 }
 
 /// The readings in which the key is a field that only its name has made the node, or a further
@@ -339,6 +346,34 @@ fn may_hold_data(table: &Table, roles: &Roles, (at, spread): (Col, &Spread)) -> 
     let is_incidental = within.any(|name| unused::is_incidental(name))
         || lexicon::is_message(&column.name) && roles.has(Role::Status);
     spread.answers_to_reads > 0 && column.words.len() > 1 && !is_incidental
+}
+
+/// Whether reads have a written value in the field, and no write has anything in it.
+fn holds_written_values(data: &Data, calls: &Calls, at: Col) -> bool {
+    let of_usage = |usage| {
+        calls
+            .all
+            .iter()
+            .filter(move |call| data.usage(call) == usage)
+    };
+    let filled = |call: &Call| {
+        let cell = data.table.cell(call.answered()?, at);
+        cell.filter(|value| !lexicon::is_zero(value))
+            .map(Value::identity)
+    };
+    let arguments = of_usage(Usage::Writes).filter_map(|call| data.argument(call).ok());
+    let written = FxHashSet::from_iter(arguments.map(|argument| argument.identity()));
+    of_usage(Usage::Writes).all(|call| filled(call).is_none())
+        && (of_usage(Usage::Reads).filter_map(filled)).any(|value| written.contains(&value))
+}
+
+fn as_result(path: &str) -> Rival {
+    Rival {
+        question: format!("whether `{path}` is the result"),
+        this: Map::of_field(Role::Ignore, path),
+        other: Map::of_field(Role::Result, path),
+        is_stricter: false,
+    }
 }
 
 fn refusal(
