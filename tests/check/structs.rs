@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::expect;
 use super::impossible::in_turn;
+use super::{events, expect};
 
 /// Calls on one key. Each has the fields of `blank` that it does not set itself.
 fn with_all_fields(blank: Value, calls: &[Value]) -> String {
@@ -221,5 +221,45 @@ fn a_line_of_source_and_the_role_of_a_node_change_no_verdict() {
             let history = with_all_fields(json!({}), &calls);
             expect(&["--consistency", "sequential"], &history, exit, "");
         }
+    }
+}
+
+#[test]
+fn the_only_item_of_a_list_of_arguments_is_the_argument() {
+    let history = |update: &str, argument: Value, result: Value| {
+        let update = json!({ "op": update, "args": [argument] });
+        let read = json!({ "op": "read", "args": [], "result": result });
+        with_all_fields(json!({}), &[update, read])
+    };
+    for (update, argument, right, wrong) in [
+        ("write", json!(4), json!(4), json!(5)),
+        ("write", json!(4), json!([4]), json!([5])),
+        ("write", json!([4, 5]), json!([4, 5]), json!([5, 4])),
+        ("add", json!(4), json!([4]), json!([5])),
+        ("incr", json!(4), json!(4), json!(5)),
+    ] {
+        expect(&[], &history(update, argument.clone(), right), 0, "valid");
+        expect(&[], &history(update, argument, wrong), 1, "VIOLATION");
+    }
+}
+
+#[test]
+fn a_completion_may_repeat_an_empty_list_of_arguments() {
+    let event =
+        |kind| json!({ "process": 0, "type": kind, "f": "read", "args": [], "result": null });
+    let history = format!("{}\n{}\n", event("invoke"), event("ok"));
+    expect(&["--preview"], &history, 0, "nil");
+}
+
+#[test]
+fn a_cas_may_answer_a_count_that_equals_its_new_value() {
+    for (old, new) in [(2, 1), (2, 0), (2, 3), (4, 0), (4, 1)] {
+        let swapped = i64::from(old == 2);
+        let calls = [
+            (0, "write", "2", "2"),
+            (0, "cas", "[5,6]", "0"),
+            (0, "cas", &format!("[{old},{new}]"), &swapped.to_string()),
+        ];
+        expect(&[], &events(&calls), 2, "valid with --map 'flag=cas'");
     }
 }

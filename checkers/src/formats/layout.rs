@@ -6,6 +6,7 @@
 //! Reading fails closed. Every field, status and result is used, known not to matter, or used in a
 //! rival reading. Anything else ends in a [`refusal`], which offers the maps that settle it.
 
+mod arguments;
 mod calls;
 mod clock;
 mod creations;
@@ -178,6 +179,7 @@ impl Layout {
             guesses.skipped = damaged::drop_records(&mut table, &roles);
         }
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
+        arguments::unwrap(&mut table, &roles, &calls);
         keys::find_repeated((&table, &mut roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;

@@ -98,14 +98,17 @@ impl Echoes {
             .last_payload
             .replace(client, digest(payload(&op.value)));
         let lacks_key = op.kind == OpType::Ok && answer == bare;
-        if op.kind == OpType::Invoke
-            || answer == BLANK
-            || asked == UNSEEN
-            || lacks_key && answer != asked
-        {
+        if op.kind == OpType::Invoke || answer == BLANK || asked == UNSEEN {
             return asked != UNSEEN;
         }
-        if answer != asked {
+        if answer != asked && lacks_key {
+            // The 1 of a compare-and-set may be its new value, or a count.
+            if Usage::of(&op.f) == Some(Usage::Swaps)
+                && let Some(habit) = self.habit(&op.f)
+            {
+                habit.count(&op.value);
+            }
+        } else if answer != asked {
             self.differs(op, true);
         } else if op.kind == OpType::Ok
             && !matches!(payload(&op.value), Value::Int(0 | 1))
@@ -146,6 +149,7 @@ impl Echoes {
             return;
         };
         let answer = payload(&op.value);
+        habit.has_one |= op.kind == OpType::Ok && whole_number(answer) == Some(1);
         let is_settled = !is_early && habit.first.is_some() && op.kind == OpType::Ok;
         if is_settled || op.kind == OpType::Info || answer.as_name().and_then(Meaning::of).is_some()
         {
@@ -159,10 +163,7 @@ impl Echoes {
         habit.may_show_value |= is_value && Usage::of(&op.f) == Some(Usage::Swaps);
         if op.kind == OpType::Ok {
             habit.news += usize::from(is_early);
-            habit.has_one |= whole_number(answer) == Some(1);
-            let is_count = matches!(whole_number(answer), Some(0 | 1));
-            habit.counts += usize::from(is_count);
-            habit.others += usize::from(!is_count);
+            habit.count(answer);
             habit.first.get_or_insert_with(|| op.clone());
         }
     }
@@ -190,12 +191,16 @@ impl Echoes {
             // A removal's result is most likely a count, even if it is never 1.
             let may_be_count = habit.has_one && 2 * habit.others <= habit.counts
                 || is_removal(&habit.f) && habit.counts >= habit.others.max(1);
-            if may_be_count && habit.echoes == 0 {
+            // A 0 alone may also be a code for success, so it only casts doubt on a violation.
+            let may_be_refusal =
+                Usage::of(&habit.f) == Some(Usage::Swaps) && habit.counts > 0 && habit.others == 0;
+            if (may_be_count || may_be_refusal) && habit.echoes == 0 {
                 let f = &habit.f;
                 let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
                 let [void, flag] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);
-                let both = Alternative::both_ways(&question, void, flag);
-                understood.alternatives.extend(both);
+                let [milder, stricter] = Alternative::both_ways(&question, void, flag);
+                understood.alternatives.push(milder);
+                (understood.alternatives).extend(may_be_count.then_some(stricter));
             }
             let ignored = format!("`{}` operations whose responses are ignored", habit.f);
             if let Some(Op { index, value, .. }) = &habit.first
@@ -225,6 +230,14 @@ impl Echoes {
 }
 
 impl Habit {
+    fn count(&mut self, answer: &Value) {
+        let number = whole_number(answer);
+        let is_count = matches!(number, Some(0 | 1));
+        self.has_one |= number == Some(1);
+        self.counts += usize::from(is_count);
+        self.others += usize::from(!is_count);
+    }
+
     /// The first answer that should have repeated its argument.
     fn breach(&self, understood: &Understood) -> Option<&Op> {
         let first = self.first.as_ref()?;

@@ -273,6 +273,23 @@ impl Table {
         }
     }
 
+    /// Replaces each list of one item in a field by that item, and each empty one by null.
+    pub(super) fn unwrap_single_items(&mut self, column: Col) {
+        let unwrap = |value: &mut Value| {
+            if let Value::List(items) = value
+                && items.len() <= 1
+            {
+                *value = items.pop().unwrap_or_default();
+            }
+        };
+        for (_, id) in self.cells.iter().filter(|(at, _)| *at as Col == column) {
+            unwrap(&mut self.values[*id as usize]);
+        }
+        let words = &mut self.columns[column].words;
+        words.iter_mut().for_each(unwrap);
+        words.retain(|word| !is_nothing(word));
+    }
+
     /// The file that a record comes from, if several were joined.
     pub(super) fn part(&self, row: Row) -> Option<&str> {
         let begun = self.parts.partition_point(|part| part.first <= row);
