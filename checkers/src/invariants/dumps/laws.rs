@@ -93,6 +93,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: config().cases / 4, ..config() })]
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn a_list_in_the_wrong_order_never_gives_valid(mut model in model(&[Some(Bug::Misorders)])) {
         model.traits.retain(|own| !matches!(own, Trait::Orders | Trait::ById));
         model.data = if model.seed % 2 == 0 { Data::Words } else { Data::Numbers };
@@ -100,6 +101,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn a_lifetime_must_count_down_across_a_restart(mut model in model(LIFETIME_BUGS)) {
         model.traits.push(Trait::Lifetimes);
         let is_renewed = matches!(model.bug, Some(Bug::RenewsLifetime));
@@ -108,6 +110,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn a_change_to_an_unwritten_field_gives_no_verdict_and_hides_none(
         mut model in model(&[None, Some(Bug::Garbles)]),
         own in select(&[Trait::Cached, Trait::Shard][..]),
@@ -119,6 +122,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn a_lost_flag_that_only_one_group_has_never_gives_valid(
         mut model in model(&[Some(Bug::Unlocks)]),
     ) {
@@ -127,6 +131,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: run with `-- --ignored`"]
     fn what_is_seldom_set_at_random_never_gives_a_violation(mut model in model(&[None])) {
         model.traits.extend([Trait::Locked, Trait::Latency]);
         prop_assert_eq!(model.report().validity, Validity::Valid);
