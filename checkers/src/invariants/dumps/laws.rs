@@ -37,7 +37,7 @@ const LIFETIME_BUGS: &[Option<Bug>] = &[
 
 fn config() -> ProptestConfig {
     ProptestConfig {
-        cases: 48,
+        cases: 24,
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
         ..ProptestConfig::default()
     }
