@@ -18,7 +18,6 @@ use crate::verdict::glossary;
 use crate::verdict::results::Results;
 use crate::verdict::symptom::stored;
 use crate::verdict::{Cause, Exit, Symptom};
-#[cfg(can_run)]
 pub(crate) use conditions::{admin_actions, record_of, states_before};
 use facts::is_suspect;
 

@@ -18,7 +18,6 @@ pub use commands::of_redis;
 pub use openapi::of_openapi;
 pub use proto::of_proto;
 pub use text::Draft;
-#[cfg(can_run)]
 pub(crate) use text::{MAIN_KEY, OTHER_KEY};
 
 #[cfg(test)]

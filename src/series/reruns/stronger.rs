@@ -45,6 +45,7 @@ impl Shortfall {
 
     /// The options of the next try, if `spec` has made the first one with this `setting`. The rate
     /// stays if the user has chosen it.
+    #[cfg(feature = "run")]
     pub fn options(&self, spec: &RunSpec, setting: &Setting, is_rate_chosen: bool) -> RunSpec {
         if self.lack == Lack::Calls && self.tries_before == 0 && !is_rate_chosen {
             return RunSpec {
