@@ -286,12 +286,8 @@ fn the_count_of_a_delete_is_judged_if_it_is_never_1() {
     for deletes in [[delete(0), delete(0)], [delete(2), delete(0)]] {
         expect(&[], &after_write(json!({}), &deletes), 2, option);
     }
-    expect(
-        &[],
-        &after_write(json!({ "result": 0 }), &[delete(0)]),
-        0,
-        "valid",
-    );
+    let history = after_write(json!({ "result": 0 }), &[delete(0)]);
+    expect(&[], &history, 2, option);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
 mod advice;
+mod constants;
 mod durations;
 mod evidence;
 mod forms;

@@ -6,7 +6,7 @@ use super::impossible::in_turn;
 use super::{events, expect};
 
 /// Calls on one key. Each has the fields of `blank` that it does not set itself.
-fn with_all_fields(blank: Value, calls: &[Value]) -> String {
+pub fn with_all_fields(blank: Value, calls: &[Value]) -> String {
     let filled = |call: &Value| {
         let mut all = blank.as_object().unwrap().clone();
         all.extend(call.as_object().unwrap().clone());
@@ -16,11 +16,11 @@ fn with_all_fields(blank: Value, calls: &[Value]) -> String {
     in_turn(&Vec::from_iter(calls.iter().map(filled)))
 }
 
-fn put(value: &str) -> Value {
+pub fn put(value: &str) -> Value {
     json!({ "op": "put", "value": value })
 }
 
-fn get(result: &str) -> Value {
+pub fn get(result: &str) -> Value {
     json!({ "op": "get", "result": result })
 }
 
@@ -59,6 +59,7 @@ fn a_delete_that_always_answers_false_is_judged() {
     let found = json!({ "op": "get", "result": "a", "found": true });
     let calls = [put("a"), found, json!({ "op": "delete" })];
     for blank in [
+        json!({ "found": false }),
         json!({ "found": false, "deleted": false }),
         json!({ "found": false, "deleted_count": 0 }),
     ] {
@@ -66,14 +67,6 @@ fn a_delete_that_always_answers_false_is_judged() {
         expect(&[], &history, 2, "violation with --map 'flag=delete'");
         expect(&["--map", "void=delete"], &history, 0, "valid");
     }
-    let history = with_all_fields(json!({ "found": false }), &calls);
-    expect(
-        &[],
-        &history,
-        0,
-        "use --map 'flag=delete' if it is their answer",
-    );
-    expect(&["--map", "flag=delete"], &history, 1, "VIOLATION");
 }
 
 #[test]

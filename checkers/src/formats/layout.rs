@@ -144,7 +144,8 @@ impl Records {
         if self.has_cells {
             self.table.find_whole_numbers();
         }
-        let table = self.table;
+        let mut table = self.table;
+        table.map.has_initial_value |= guesses.initial.as_ref().is_some_and(|init| !init.is_nil());
         (table.len() > 0)
             .then(|| Layout::infer(table, options, guesses))
             .transpose()
@@ -196,6 +197,7 @@ impl Layout {
         let mut habits = habits::of(&table, &roles, &calls);
         flags::assign((&table, &roles), &calls, &mut habits, guesses);
         creations::find((&table, &roles), &calls, &mut habits, guesses);
+        (guesses.rivals).extend(creations::as_previous_values((&table, &roles), &calls));
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
             if habits.may_answer_totals() {
                 function.with_total(&table.map, guesses);

@@ -234,6 +234,11 @@ pub(super) fn is_incidental(name: &str) -> bool {
     }
 }
 
+/// Whether a field with this name holds only what a client sent.
+pub(super) fn is_request(name: &str) -> bool {
+    lists("input in request req arg args arguments", &plain(name))
+}
+
 /// Whether a name, or a part of it, says how long data lasts.
 pub(crate) fn names_lifetime(text: &str) -> bool {
     let text = text.to_lowercase();

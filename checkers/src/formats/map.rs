@@ -48,6 +48,8 @@ pub struct Map {
     pub(super) failed_cas_informs: Option<bool>,
     /// Whether the caller checks the rivals. No entry sets this.
     pub(super) checks_rivals: bool,
+    /// Whether keys may exist before the first write. No entry sets this.
+    pub(super) has_initial_value: bool,
 }
 
 /// What it means if a client's call begins at the time at which its last one ended. By default, it
@@ -138,6 +140,7 @@ impl Map {
         self.ties = other.ties.or(self.ties);
         self.is_whole |= other.is_whole;
         self.checks_rivals |= other.checks_rivals;
+        self.has_initial_value |= other.has_initial_value;
         self.failed_cas_informs = other.failed_cas_informs.or(self.failed_cas_informs);
     }
 
@@ -177,6 +180,15 @@ impl Map {
     pub fn with_rivals() -> Map {
         Map {
             checks_rivals: true,
+            ..Map::default()
+        }
+    }
+
+    /// Says that keys may exist before the first write.
+    #[doc(hidden)]
+    pub fn with_initial_value() -> Map {
+        Map {
+            has_initial_value: true,
             ..Map::default()
         }
     }
@@ -302,6 +314,12 @@ impl Map {
         let mut entries = self.words.iter().rev();
         let entry = entries.find(|it| it.field.eq_ignore_ascii_case(field) && it.word == word);
         entry.map(|entry| entry.meaning.as_str())
+    }
+
+    /// Whether some word in this field says that a write has created its key.
+    pub(super) fn tells_creation(&self, field: &str) -> bool {
+        let mut entries = self.words.iter();
+        entries.any(|entry| entry.field.eq_ignore_ascii_case(field) && entry.meaning == CREATED)
     }
 
     /// Whether the map gives any field this role.

@@ -100,6 +100,18 @@ pub(super) fn is_incidental(name: &str) -> bool {
         || Role::all().any(|role| is_known(role) && role.fits(name))
 }
 
+/// Whether a field that holds only null, false or 0 could be a result. Its values cannot tell, so
+/// any other meaning of its name counts.
+pub(super) fn may_be_blank_result(path: &str) -> bool {
+    let name = path.rsplit('.').next().unwrap_or(path);
+    let is_other = |role: Role| !matches!(role, Role::Result | Role::Old) && role.fits(name);
+    !(is_incidental(name)
+        || Role::all().any(is_other)
+        || lexicon::is_message(name)
+        || lexicon::names_lifetime(name)
+        || path.split('.').any(lexicon::is_request))
+}
+
 /// Whether a value is like `n1`, `node-2`, `follower`, `10.0.0.3:2379` or a URL.
 pub(super) fn names_node(value: &Value) -> bool {
     let Some(text) = value.as_name() else {
@@ -303,6 +315,11 @@ impl Reading {
     /// Whether it can only lift a violation, by setting some calls apart.
     pub fn is_excusing_key(&self) -> bool {
         self.role == Role::Key && !self.is_stricter
+    }
+
+    /// Whether the field then says that an update took place.
+    pub fn is_of_update(&self) -> bool {
+        self.role == Role::Applied
     }
 
     /// The map of a reading in which some calls have failed.

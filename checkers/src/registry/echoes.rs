@@ -188,9 +188,10 @@ impl Echoes {
             if habit.may_show_value {
                 habit.offer_current(understood);
             }
-            // A removal's result is most likely a count, even if it is never 1.
+            // The result of a removal, or of an update of a set, may be a count that is never 1.
+            let usually_counts = is_removal(&habit.f) || understood.model.judged == Judged::Sets;
             let may_be_count = habit.has_one && 2 * habit.others <= habit.counts
-                || is_removal(&habit.f) && habit.counts >= habit.others.max(1);
+                || usually_counts && habit.counts >= habit.others.max(1);
             // A 0 alone may also be a code for success, so it only casts doubt on a violation.
             let may_be_refusal =
                 Usage::of(&habit.f) == Some(Usage::Swaps) && habit.counts > 0 && habit.others == 0;

@@ -81,7 +81,11 @@ impl Choices {
     }
 
     fn open(&self, source: &Source, request: &Request) -> Result<OpReader, AnalysisError> {
-        source.reader(request.read, &self.map)
+        let mut map = self.map.clone();
+        if request.is_init_unknown || self.init.as_ref().is_some_and(|init| !init.is_nil()) {
+            map.add(&Map::with_initial_value());
+        }
+        source.reader(request.read, &map)
     }
 
     /// Interprets the events that the survey has seen.

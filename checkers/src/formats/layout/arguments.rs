@@ -3,14 +3,14 @@
 use rustc_hash::FxHashSet;
 
 use super::calls::Calls;
-use super::roles::{REQUESTS, Roles};
+use super::roles::Roles;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{Role, Usage, plain};
+use crate::formats::lexicon::{self, Role, Usage};
 use crate::history::Value;
 
 pub(super) fn unwrap(table: &mut Table, roles: &Roles, calls: &Calls) {
     for column in roles.all(Role::Value).iter().copied() {
-        let is_request = REQUESTS.contains(&&*plain(&table.columns[column].name));
+        let is_request = lexicon::is_request(&table.columns[column].name);
         if is_request && wraps_arguments((table, roles), calls, column) {
             table.unwrap_single_items(column);
         }

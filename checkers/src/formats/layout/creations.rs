@@ -1,12 +1,15 @@
-//! Finds the words by which a write says that it has created its key, such as HTTP's 201.
+//! Finds what a write says about the earlier state of its key, such as HTTP's 201 for a new one.
+
+use std::collections::BTreeMap;
 
 use super::calls::{Call, Calls};
 use super::guesses::Guesses;
 use super::habits::Habits;
 use super::roles::Roles;
-use super::table::Table;
+use super::table::{Col, Table};
 use crate::formats::lexicon::{Meaning, Role, Usage};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
+use crate::formats::unused;
 
 const HTTP_CREATED: &str = "201";
 
@@ -26,7 +29,7 @@ pub(super) fn find(
         for call in calls.all.iter().filter(is_write) {
             let cell = call.answered().and_then(|row| table.cell(row, column));
             let word = cell.map(word_of).unwrap_or_default();
-            if table.map.meaning(path, &word) == Some(CREATED) {
+            if cell.is_some() && table.map.tells_creation(path) {
                 habits[call.f as usize].existed = Some(column);
             }
             has_code |= word == HTTP_CREATED;
@@ -42,4 +45,47 @@ pub(super) fn find(
             });
         }
     }
+}
+
+/// The readings in which a field that is always null is the value that a write has replaced. Only
+/// the answers of that function may have it. In a field that reads use, null is no result.
+pub(super) fn as_previous_values((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Rival> {
+    let is_open = |at: Col| {
+        let column = &table.columns[at];
+        column.filled == 0
+            && !column.has_parts
+            && table.lineage(at).all(|at| roles.of(at).is_none())
+            && unused::may_be_blank_result(&column.path)
+            && !table.map.ignores(&column.path)
+    };
+    let are_open = Vec::from_iter((0..table.columns.len()).map(is_open));
+    // The function whose answers have each field, until any other record has it too.
+    let mut owners = BTreeMap::<Col, Option<u32>>::new();
+    for call in calls.all.iter().filter(|_| are_open.contains(&true)) {
+        for row in call.rows() {
+            let owner = (call.answered() == Some(row)).then_some(call.f);
+            for (at, _) in table.cells(row).filter(|(at, _)| are_open[*at]) {
+                let known = owners.entry(at).or_insert(owner);
+                known.take_if(|f| Some(*f) != owner);
+            }
+        }
+    }
+    let rival = |(at, owner): (Col, Option<u32>)| {
+        let (path, function) = (
+            &table.columns[at].path,
+            &calls.functions.all[owner? as usize],
+        );
+        let mut previous = Map::of_field(Role::Result, path);
+        previous.add(&Map::of_word("f", &function.name, "get-and-set"));
+        (function.usage == Usage::Writes && !table.map.is_void(&function.name)).then(|| Rival {
+            question: format!(
+                "whether `{path}` is the value that `{}` replaced",
+                function.name
+            ),
+            this: Map::of_field(Role::Ignore, path),
+            other: previous,
+            is_stricter: true,
+        })
+    };
+    owners.into_iter().filter_map(rival).collect()
 }

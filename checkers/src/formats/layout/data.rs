@@ -318,10 +318,10 @@ impl Data<'_> {
             && !self.table.map.is_void(f);
         let column = habits.existed.filter(|_| is_judged)?;
         let cell = self.table.cell(call.answered()?, column)?;
-        if self.roles.of(column) == Some(Role::Found) {
+        let path = &self.table.columns[column].path;
+        if !self.table.map.tells_creation(path) {
             return lexicon::truth(cell);
         }
-        let path = &self.table.columns[column].path;
         Some(self.table.map.meaning(path, &word_of(cell)) != Some(CREATED))
     }
 
@@ -410,16 +410,11 @@ impl Data<'_> {
                 .is_some_and(|meaning| meaning != "value")
         };
         let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
-        // If writes always answer 0 too, that is a code of success, or an unused field.
-        let is_count = || {
-            let mut all = self.functions.iter().zip(self.habits);
-            *result == Value::Int(0)
-                && function.removes()
-                && !all
-                    .any(|(f, own)| f.usage == Usage::Writes && own.has_zeros && !own.has_results)
-        };
+        let is_of_set = || self.functions.iter().any(|own| own.usage == Usage::Asks);
+        let is_count = *result == Value::Int(0)
+            && (function.removes() || function.usage == Usage::Updates && is_of_set());
         let is_always_zero = is_zero(result) && !self.habits[call.f as usize].has_results;
-        is_always_zero && has_other_answer && !is_count()
+        is_always_zero && has_other_answer && !is_count
             || map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()
             || result.as_name().and_then(Answer::of_variant).is_some()

@@ -13,7 +13,7 @@ use super::outcomes::has_data;
 use super::roles::Roles;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
-use crate::formats::map::{Map, Rival};
+use crate::formats::map::{CREATED, Map, Rival, word_of};
 
 /// What the successes of one function have had in one flag.
 #[derive(Clone, Copy)]
@@ -22,6 +22,7 @@ struct Flag {
     role: Role,
     /// The first call in which it is true.
     first_true: Option<usize>,
+    is_ever_false: bool,
     is_false_beside_data: bool,
 }
 
@@ -61,12 +62,13 @@ pub(super) fn assign(
             Usage::Tries => (flags.iter().find(is_set))
                 .or_else(|| file.of_conditional(function, &of_role(Role::Applied), guesses)),
             Usage::Writes => {
-                let existed = of_role(Role::Found).into_iter().find(is_set);
+                let existed = file.of_presence(function, &of_role(Role::Found), guesses);
                 habits.existed = existed.map(|flag| flag.column);
-                of_role(Role::Applied).into_iter().find(is_set)
+                file.of_update((function, habits), &of_role(Role::Applied), guesses)
             }
-            Usage::Updates | Usage::Other => (flags.iter().find(is_set))
-                .or_else(|| file.of_removal((function, habits), flags, guesses)),
+            Usage::Updates | Usage::Other => {
+                file.of_update((function, habits), &Vec::from_iter(flags), guesses)
+            }
         };
         let is_always_false = habits.has_result_field && !habits.has_other_than_false;
         if function.usage == Usage::Updates && flag.is_none() && is_always_false {
@@ -91,9 +93,11 @@ fn seen((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Vec<Flag>> {
                     column,
                     role,
                     first_true: None,
+                    is_ever_false: false,
                     is_false_beside_data: false,
                 });
                 flag.first_true = flag.first_true.or(truth.then_some(number));
+                flag.is_ever_false |= !truth;
                 flag.is_false_beside_data |= !truth && has_data((table, roles), row);
             }
         }
@@ -132,6 +136,16 @@ impl File<'_> {
 
     fn is_ever_true(&self, flag: &Flag) -> bool {
         self.having(flag).any(|(_, own)| own.first_true.is_some())
+    }
+
+    fn is_only_of(&self, flag: &Flag, usage: Usage) -> bool {
+        self.having(flag)
+            .all(|(function, _)| function.usage == usage)
+    }
+
+    /// Whether the file tests a set that answers lookups.
+    fn has_lookups(&self) -> bool {
+        self.functions.iter().any(|own| own.usage == Usage::Asks)
     }
 
     fn names_removal(&self, flag: &Flag) -> bool {
@@ -198,8 +212,7 @@ impl File<'_> {
         let (f, map) = (&*function.name, &self.table.map);
         let mut statuses = roles.all(Role::Status).iter();
         let has_flag = statuses.any(|at| lexicon::flag(&self.table.columns[*at].name).is_some());
-        let is_asked = self.functions.iter().any(|own| own.usage == Usage::Asks);
-        (has_flag && is_asked && !map.is_void(f) && !map.answers_flag(f)).then(|| Rival {
+        (has_flag && self.has_lookups() && !map.is_void(f) && !map.answers_flag(f)).then(|| Rival {
             question: format!("whether `{f}` uses its result, which is always false"),
             this: Map::of_flag(f),
             other: Map::of_void(f),
@@ -207,47 +220,73 @@ impl File<'_> {
         })
     }
 
-    /// The flag of a removal, if none is ever true.
-    fn of_removal<'f>(
+    /// The flag by which a write says that its key existed. One that never varies may say nothing.
+    fn of_presence<'f>(
         &self,
-        (function, habits): (&Function, &Habits),
-        flags: &'f [Flag],
+        function: &Function,
+        flags: &[&'f Flag],
         guesses: &mut Guesses,
     ) -> Option<&'f Flag> {
         let (f, map) = (&*function.name, &self.table.map);
-        let first = flags.first().filter(|_| function.removes())?;
-        let is_of = |flag: &Flag, usages: &[Usage]| {
-            (self.having(flag)).all(|(function, _)| usages.contains(&function.usage))
+        let is_telling = |flag: &&Flag| {
+            flag.first_true.is_some() && flag.is_ever_false || map.tells_creation(self.path(flag))
         };
-        if let Some(own) = flags.iter().find(|flag| is_of(flag, &[Usage::Updates])) {
-            return Some(own);
+        if let Some(flag) = flags.iter().copied().find(is_telling) {
+            return Some(flag);
+        }
+        let may_be_used =
+            |flag: &&&Flag| flag.first_true.is_some() || self.is_only_of(flag, Usage::Writes);
+        let flag = flags.iter().find(may_be_used).filter(|_| !map.is_void(f))?;
+        let mut words = self.table.columns[flag.column].words.iter();
+        let no = words.find(|word| lexicon::truth(word) == Some(false));
+        guesses.rivals.push(Rival {
+            question: format!("whether `{f}` says that its key existed"),
+            this: Map::of_void(f),
+            other: Map::of_word(
+                self.path(flag),
+                &no.map_or("false".into(), word_of),
+                CREATED,
+            ),
+            is_stricter: true,
+        });
+        None
+    }
+
+    /// The flag that says whether an update has changed anything. A removal and the updates of a
+    /// set usually have one, so it may be any flag that is never true. Other updates seldom do, so
+    /// it can only be one that no other function has.
+    fn of_update<'f>(
+        &self,
+        (function, habits): (&Function, &Habits),
+        flags: &[&'f Flag],
+        guesses: &mut Guesses,
+    ) -> Option<&'f Flag> {
+        let (f, map) = (&*function.name, &self.table.map);
+        let is_certain = |flag: &&Flag| {
+            flag.first_true.is_some() || function.removes() && self.is_only_of(flag, Usage::Updates)
+        };
+        if let Some(flag) = flags.iter().copied().find(is_certain) {
+            return Some(flag);
         }
         if habits.has_results || habits.tells_absence || map.is_void(f) {
             return None;
         }
         if map.answers_flag(f) {
-            return Some(first);
+            return flags.first().copied();
         }
-        let has_no_other_use = |flag: &&Flag| {
-            flag.role == Role::Applied
-                && !self.is_ever_true(flag)
-                && (self.names_removal(flag)
-                    || is_of(flag, &[Usage::Reads, Usage::Writes, Usage::Updates]))
+        let is_usual = function.removes() || function.usage == Usage::Updates && self.has_lookups();
+        let is_possible = |flag: &&&Flag| {
+            let names_swap = lexicon::plain(self.path(flag)).contains("swap");
+            !names_swap && (is_usual || self.having(flag).count() == 1)
         };
-        if let Some(flag) = flags.iter().find(has_no_other_use) {
-            guesses.rivals.push(Rival {
-                question: format!("whether `{}` is the answer of `{f}`", self.path(flag)),
-                this: Map::of_void(f),
-                other: Map::of_flag(f),
-                is_stricter: true,
-            });
-        } else {
-            let (path, option) = (self.path(first), Map::of_flag(f).option());
-            guesses.notes.push(format!(
-                "`{f}` operations that leave `{path}` unused, since it is always false; use \
-                 {option} if it is their answer"
-            ));
-        }
+        let flag = flags.iter().find(is_possible)?;
+        let rival = Rival {
+            question: format!("whether `{}` is the answer of `{f}`", self.path(flag)),
+            this: Map::of_void(f),
+            other: Map::of_flag(f),
+            is_stricter: true,
+        };
+        guesses.rivals.extend(rival.both_ways());
         None
     }
 }

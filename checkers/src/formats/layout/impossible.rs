@@ -132,21 +132,16 @@ impl Impossible {
         let mut offer =
             |question, role, column, other| offer(data, rivals, question, (role, column), other);
         let mut found = Impossible::default();
-        // A flag that is always true may be no answer at all.
-        let has_varied = calls
-            .all
-            .iter()
-            .any(|call| data.has_found_key(call) == Some(false));
-        for call in presence::impossible_writes(data, calls, clock)
-            .into_iter()
-            .filter(|_| has_varied)
-        {
+        for call in presence::impossible_writes(data, calls, clock) {
             let (f, habits) = (
                 &data.functions[call.f as usize].name,
                 &data.habits[call.f as usize],
             );
             if let Some(column) = habits.existed
-                && data.roles.of(column) == Some(Role::Found)
+                && !data
+                    .table
+                    .map
+                    .tells_creation(&data.table.columns[column].path)
             {
                 let question = format!("whether `{f}` says that its key existed");
                 offer(question, Role::Found, column, Map::of_void(f));

@@ -96,8 +96,11 @@ pub(super) fn settle(
             || is_incidental
             || is_constant && (!could_be_result || roles.are_standard);
         let mut readings = unused.readings(number, &keys);
-        if spread.rows == 0 || is_constant || is_duration {
+        if spread.rows == 0 || is_duration {
             readings.clear();
+        } else if is_constant {
+            let is_blank = column.all(lexicon::is_no_error);
+            readings.retain(|reading| is_blank && reading.is_of_update());
         }
         if !is_harmless && !roles.has(Role::Process) && is_everywhere && repeats(table, at, column)
         {

@@ -63,7 +63,7 @@ pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock
         deletes.sort_by_key(|(_, end)| *end);
         let (mut deletes, mut deleted_before) = (deletes.into_iter().peekable(), i128::MIN);
         // The latest end among the writes that have begun earlier.
-        let mut written_until = None;
+        let mut written_until = data.table.map.has_initial_value.then_some(i128::MIN);
         for (at, ((start, end), call)) in writes.iter().enumerate() {
             while let Some((begun, _)) = deletes.next_if(|(_, ended)| ended < start) {
                 deleted_before = deleted_before.max(begun);

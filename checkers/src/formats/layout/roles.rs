@@ -25,10 +25,6 @@ const SINGLE: [Role; 11] = [
     Role::Keyed,
 ];
 
-/// Names of fields that hold only what a client sent.
-pub(super) const REQUESTS: [&str; 7] =
-    ["input", "in", "request", "req", "arg", "args", "arguments"];
-
 /// A field with more different words is not offered as the type of events.
 const TYPES_MAX: usize = 8;
 
@@ -81,9 +77,8 @@ impl Roles {
                 .lineage(*at)
                 .any(|at| is_part(&table.columns[at].name))
         };
-        let is_request = |name: &str| REQUESTS.contains(&&*plain(name));
         let mut values = roles.all(Role::Value).iter();
-        roles.value_is_asked = values.all(|at| is_in(at, &is_request));
+        roles.value_is_asked = values.all(|at| is_in(at, &lexicon::is_request));
         roles.require(table)?;
         Ok(roles)
     }

@@ -1,9 +1,9 @@
 //! Joins a version that has a field of its own to its value, as `[version value]`.
 
 use super::calls::{Call, Calls};
-use super::roles::{REQUESTS, Roles};
+use super::roles::Roles;
 use super::table::{Col, Column, Table};
-use crate::formats::lexicon::{Role, Usage, plain};
+use crate::formats::lexicon::{self, Role, Usage};
 use crate::history::{OpType, Value};
 
 fn is_inside(table: &Table, at: Col, fits: impl Fn(&str) -> bool) -> bool {
@@ -12,7 +12,7 @@ fn is_inside(table: &Table, at: Col, fits: impl Fn(&str) -> bool) -> bool {
 }
 
 fn is_in_request(table: &Table, at: Col) -> bool {
-    is_inside(table, at, |name| REQUESTS.contains(&&*plain(name)))
+    is_inside(table, at, lexicon::is_request)
 }
 
 /// Finds the versions of a register's requests and answers. Elsewhere, or if the answers' versions

@@ -3,7 +3,7 @@
 //! A read that returns data has succeeded, so the words beside it mean no failure. Any other word
 //! may, unless it only follows from the function.
 
-use super::{End, Reading, names_node};
+use super::{End, Reading, may_be_blank_result, names_node};
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, SQL_SUCCESS, Usage};
 use crate::formats::map::{ANY, CREATED, Map, word_of};
@@ -86,6 +86,8 @@ pub(super) struct Answers {
     counts: [usize; FUNCTIONS_MAX],
     /// The functions for which it is ever more than false, 0 or "".
     filled: Mask,
+    /// The functions for which it stands beside a result.
+    answered: Mask,
     has_unstated_outcomes: bool,
 }
 
@@ -118,6 +120,7 @@ impl Answers {
         let (function, has_data) = (1 << called.number, called.reads && has_result);
         self.has_unstated_outcomes |= !is_stated;
         self.counts[called.number] += 1;
+        self.answered |= if has_result { function } else { 0 };
         if self.filled & function == 0 && !lexicon::is_no_error(value) {
             self.filled |= function;
         }
@@ -173,6 +176,10 @@ impl Answers {
         let falses = Vec::from_iter(self.of_successes().filter(is_false));
         let is_of_transactions =
             functions.those(|_, function| function.name == "txn") & having != 0;
+        let may_answer_removal = || {
+            let removals = functions.those(|_, function| lexicon::is_removal(&function.name));
+            having & removals & !self.answered != 0 && self.is_flag() && may_be_blank_result(path)
+        };
         let (what, role) = if having == 0 || is_of_transactions {
             return Vec::new();
         } else if self.filled & reads != 0 {
@@ -184,7 +191,7 @@ impl Answers {
                 return Vec::new();
             }
             ("the flag for a key that exists", Role::Found)
-        } else if self.filled == 0 && having & reads != 0 {
+        } else if self.filled == 0 && having & reads != 0 && !may_answer_removal() {
             return Vec::new();
         } else if self.is_flag() {
             ("the flag for an update that took place", Role::Applied)
@@ -200,27 +207,15 @@ impl Answers {
             (role == Role::Applied && are_numbers && having & counters != 0).then_some(RESULT);
         let uses = [(what, role)].into_iter().chain(total);
         let writes = functions.those(|_, function| function.usage == Usage::Writes);
-        let may_be_new = role == Role::Applied && self.filled & !writes == 0 && !falses.is_empty();
+        let is_of_writes = if self.filled == 0 {
+            having & !writes == 0 && may_be_blank_result(path)
+        } else {
+            self.filled & !writes == 0
+        };
+        let creations = (self.of_successes()).filter(|_| role == Role::Applied && is_of_writes);
         uses.flat_map(|(what, role)| Reading::both_ways(what, role, Map::of_field(role, path)))
-            .chain(self.as_creation(path).filter(|_| may_be_new))
+            .chain(creations.map(|word| as_creation(path, &word.value)))
             .collect()
-    }
-
-    /// The reading in which true says that a write has created its key.
-    fn as_creation(&self, path: &str) -> Option<Reading> {
-        let mut words = self.of_successes();
-        let yes = words.find(|word| lexicon::truth(&word.value) == Some(true))?;
-        let mut map = Map::of_field(Role::Status, path);
-        map.add(&Map::of_word(path, &word_of(&yes.value), CREATED));
-        for word in ["", ANY] {
-            map.add(&Map::of_word(path, word, Meaning::Ok.name()));
-        }
-        Some(Reading {
-            what: "the flag for a key that is new",
-            role: Role::Found,
-            map,
-            is_stricter: true,
-        })
     }
 
     fn has_http_codes(&self) -> bool {
@@ -398,6 +393,21 @@ pub(in crate::formats) fn is_words(value: &Value) -> bool {
 /// Whether an error only confirms that its call had no effect.
 fn is_refusal(value: &Value) -> bool {
     ErrorText::of(value).lost_answer().is_none()
+}
+
+/// The reading in which this value of a flag says that a write has created its key.
+fn as_creation(path: &str, value: &Value) -> Reading {
+    let mut map = Map::of_field(Role::Status, path);
+    map.add(&Map::of_word(path, &word_of(value), CREATED));
+    for word in ["", ANY] {
+        map.add(&Map::of_word(path, word, Meaning::Ok.name()));
+    }
+    Reading {
+        what: "the flag that tells a new key from one that existed",
+        role: Role::Found,
+        map,
+        is_stricter: true,
+    }
 }
 
 /// The readings in which a call with any other word has an unknown outcome, or has failed.

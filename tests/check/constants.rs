@@ -1,0 +1,129 @@
+//! An answer that never varies may be wrong, or may be a field that its function does not use.
+
+use faultbench_checkers::check::report::Validity;
+use serde_json::{Value, json};
+
+use super::expect;
+use super::layouts::analysed;
+use super::structs::{get, put, with_all_fields};
+
+/// The calls, of which those of these functions have one more field.
+fn with_field(calls: &[Value], functions: &[&str], (name, value): (&str, &Value)) -> String {
+    let mut calls = calls.to_vec();
+    for call in &mut calls {
+        if functions.iter().any(|f| call["op"] == *f) && call.get(name).is_none() {
+            call[name] = value.clone();
+        }
+    }
+    with_all_fields(json!({}), &calls)
+}
+
+/// The entries of all `--map` options in a text.
+fn entries(text: &str) -> String {
+    let options = text.split("--map '").skip(1);
+    Vec::from_iter(options.filter_map(|rest| rest.split('\'').next())).join(",")
+}
+
+/// The history is a violation, or it is undecided and names an option for each verdict.
+#[track_caller]
+fn assert_is_judged(history: &str) {
+    let verdict = |map: &str| analysed(history, None, map).map(|found| found.report.validity);
+    let reason = match verdict("") {
+        Ok(found) => return assert_eq!(found, Validity::Invalid, "{history}"),
+        Err(reason) => reason,
+    };
+    let (_, options) = reason.split_once(". It is ").expect(&reason);
+    let (first, second) = options.split_once(", and ").expect(&reason);
+    for part in [first, second] {
+        let right = if part.starts_with("valid") { Validity::Valid } else { Validity::Invalid };
+        assert_eq!(verdict(&entries(part)), Ok(right), "{reason}\n{history}");
+    }
+}
+
+#[test]
+fn no_field_hides_that_a_removal_always_finds_nothing() {
+    let calls = [put("a"), get("a"), json!({ "op": "delete" })];
+    let holders: [&[&str]; 3] = [&["delete"], &["put", "delete"], &["put", "get", "delete"]];
+    for functions in holders {
+        for name in ["result", "deleted", "changed", "num_removed", "count", "zq"] {
+            for value in [json!(false), json!(0)] {
+                assert_is_judged(&with_field(&calls, functions, (name, &value)));
+            }
+        }
+        let mut calls = calls.clone();
+        calls[1]["found"] = json!(true);
+        assert_is_judged(&with_field(&calls, functions, ("found", &json!(false))));
+    }
+}
+
+#[test]
+fn no_field_hides_that_a_set_always_has_the_new_element() {
+    let calls = [
+        json!({ "op": "add", "value": 7 }),
+        json!({ "op": "contains", "value": 7, "result": true }),
+    ];
+    for name in ["result", "added", "changed", "zq"] {
+        for value in [json!(false), json!(0)] {
+            assert_is_judged(&with_field(&calls, &["add"], (name, &value)));
+        }
+    }
+}
+
+#[test]
+fn a_field_that_only_writes_have_is_tried_as_their_answer() {
+    let calls = [put("a"), get("a"), put("b"), get("b")];
+    let flags = ["found", "exists", "existed", "created", "zq"].into_iter();
+    let flags = flags.flat_map(|name| [false, true].map(|value| (name, json!(value))));
+    let values = ["prev", "old_value", "replaced", "zq"].map(|name| (name, Value::Null));
+    for (name, value) in flags.chain(values).chain([("applied", json!(false))]) {
+        assert_is_judged(&with_field(&calls, &["put"], (name, &value)));
+    }
+}
+
+#[test]
+fn a_write_has_no_result_in_a_field_that_serves_reads() {
+    let found = |value| json!({ "op": "get", "result": value, "found": true });
+    let calls = [put("a"), found("a"), put("b"), found("b")];
+    for (blank, option) in [
+        (json!({ "result": null }), "f:put=get-and-set"),
+        (json!({ "found": false }), "found:false=created"),
+    ] {
+        let history = with_all_fields(blank, &calls);
+        expect(&[], &history, 0, "valid");
+        expect(&["--map", option], &history, 1, "VIOLATION");
+    }
+}
+
+#[test]
+fn a_constant_with_another_meaning_changes_no_verdict() {
+    let calls = [put("a"), get("a"), put("b"), json!({ "op": "delete" })];
+    let everywhere: &[&str] = &["put", "get", "delete"];
+    for (functions, name, value) in [
+        (everywhere, "retries", json!(0)),
+        (everywhere, "latency_ms", json!(0)),
+        (everywhere, "ttl", json!(0)),
+        (everywhere, "swapped", json!(false)),
+        (everywhere, "request", json!({ "sync": false })),
+        (everywhere, "zq", json!(null)),
+        (everywhere, "zq", json!("")),
+        (&["put"], "ttl", json!(null)),
+        (&["put"], "error", json!(null)),
+        (&["put"], "request", json!({ "lease": null })),
+    ] {
+        let history = with_field(&calls, functions, (name, &value));
+        expect(&[], &history, 0, "valid");
+    }
+}
+
+#[test]
+fn the_first_write_may_find_the_initial_value() {
+    let history = with_all_fields(json!({ "status": 200 }), &[put("b"), get("b")]);
+    let created = ["--map", "status:201=created"];
+    expect(&created, &history, 1, "VIOLATION");
+    expect(
+        &[&created[..], &["--init", "a"]].concat(),
+        &history,
+        0,
+        "valid",
+    );
+}
