@@ -77,6 +77,14 @@ fn a_cas_that_always_answers_0_may_always_have_been_refused() {
 }
 
 #[test]
+fn an_unused_result_does_not_say_that_a_failed_cas_met_another_value() {
+    let cas = json!({ "op": "cas", "old": "a", "new": "b", "status": "rejected" });
+    let blank = json!({ "status": "ok", "result": 0 });
+    let history = with_all_fields(blank, &[put("a"), cas, get("a")]);
+    expect(&[], &history, 0, "valid");
+}
+
+#[test]
 fn a_writer_that_leaves_out_results_may_leave_out_the_flag_of_a_cas() {
     let cas = json!({ "op": "cas", "old": "z", "new": "b" });
     let calls = [json!({ "op": "get" }), put("a"), cas, get("a")];

@@ -410,10 +410,12 @@ impl Data<'_> {
                 .is_some_and(|meaning| meaning != "value")
         };
         let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
-        let is_of_set = || self.functions.iter().any(|own| own.usage == Usage::Asks);
+        let habits = &self.habits[call.f as usize];
         let is_count = *result == Value::Int(0)
-            && (function.removes() || function.usage == Usage::Updates && is_of_set());
-        let is_always_zero = is_zero(result) && !self.habits[call.f as usize].has_results;
+            && call.outcome == Meaning::Ok
+            && habits.flag.is_none()
+            && (function.usage == Usage::Swaps || function.may_change_nothing(self.functions));
+        let is_always_zero = is_zero(result) && !habits.has_results;
         is_always_zero && has_other_answer && !is_count
             || map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()

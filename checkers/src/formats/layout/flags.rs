@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 
 use super::calls::Calls;
-use super::functions::Function;
+use super::functions::{Function, has_lookups};
 use super::guesses::Guesses;
 use super::habits::Habits;
 use super::outcomes::has_data;
@@ -51,14 +51,7 @@ pub(super) fn assign(
         let flag = match function.usage {
             Usage::Reads => file.of_read(&of_role(Role::Found), guesses),
             Usage::Asks => (flags.iter()).find(|flag| is_set(flag) || flag.role == Role::Found),
-            Usage::Swaps => {
-                let flag = file.of_conditional(function, &of_role(Role::Applied), guesses);
-                let has_only_zeros = flag.is_none() && habits.has_zeros && !habits.has_results;
-                guesses
-                    .rivals
-                    .extend(file.as_count(function).filter(|_| has_only_zeros));
-                flag
-            }
+            Usage::Swaps => file.of_conditional(function, &of_role(Role::Applied), guesses),
             Usage::Tries => (flags.iter().find(is_set))
                 .or_else(|| file.of_conditional(function, &of_role(Role::Applied), guesses)),
             Usage::Writes => {
@@ -143,11 +136,6 @@ impl File<'_> {
             .all(|(function, _)| function.usage == usage)
     }
 
-    /// Whether the file tests a set that answers lookups.
-    fn has_lookups(&self) -> bool {
-        self.functions.iter().any(|own| own.usage == Usage::Asks)
-    }
-
     fn names_removal(&self, flag: &Flag) -> bool {
         lexicon::names_removal(&self.table.columns[flag.column].name)
     }
@@ -196,28 +184,19 @@ impl File<'_> {
         Some(shared)
     }
 
-    /// The reading in which a result that is always 0 says that each call was refused.
-    fn as_count(&self, function: &Function) -> Option<Rival> {
-        let (f, map) = (&*function.name, &self.table.map);
-        (!map.is_void(f) && !map.answers_flag(f)).then(|| Rival {
-            question: format!("whether the result 0 of `{f}` means false"),
-            this: Map::of_void(f),
-            other: Map::of_flag(f),
-            is_stricter: false,
-        })
-    }
-
     /// The reading in which a result that is always false is unused, since a status has the answer.
     fn as_unused(&self, function: &Function, roles: &Roles) -> Option<Rival> {
         let (f, map) = (&*function.name, &self.table.map);
         let mut statuses = roles.all(Role::Status).iter();
         let has_flag = statuses.any(|at| lexicon::flag(&self.table.columns[*at].name).is_some());
-        (has_flag && self.has_lookups() && !map.is_void(f) && !map.answers_flag(f)).then(|| Rival {
-            question: format!("whether `{f}` uses its result, which is always false"),
-            this: Map::of_flag(f),
-            other: Map::of_void(f),
-            is_stricter: false,
-        })
+        (has_flag && has_lookups(self.functions) && !map.is_void(f) && !map.answers_flag(f)).then(
+            || Rival {
+                question: format!("whether `{f}` uses its result, which is always false"),
+                this: Map::of_flag(f),
+                other: Map::of_void(f),
+                is_stricter: false,
+            },
+        )
     }
 
     /// The flag by which a write says that its key existed. One that never varies may say nothing.
@@ -274,7 +253,7 @@ impl File<'_> {
         if map.answers_flag(f) {
             return flags.first().copied();
         }
-        let is_usual = function.removes() || function.usage == Usage::Updates && self.has_lookups();
+        let is_usual = function.may_change_nothing(self.functions);
         let is_possible = |flag: &&&Flag| {
             let names_swap = lexicon::plain(self.path(flag)).contains("swap");
             !names_swap && (is_usual || self.having(flag).count() == 1)

@@ -32,6 +32,11 @@ impl Function {
         is_removal(&self.name)
     }
 
+    /// Whether it is a removal or an update of a set, which usually says if it has changed anything.
+    pub fn may_change_nothing(&self, all: &[Function]) -> bool {
+        self.removes() || self.usage == Usage::Updates && has_lookups(all)
+    }
+
     /// Renames a command that answers a number, if Redis and memcached define that to be the new
     /// total.
     pub fn with_total(&mut self, map: &Map, guesses: &mut Guesses) {
@@ -49,6 +54,11 @@ impl Function {
         guesses.rivals.push(Rival::of_previous_total(&f, subtracts));
         self.renamed = Some(f);
     }
+}
+
+/// Whether the file tests a set that answers lookups.
+pub(super) fn has_lookups(all: &[Function]) -> bool {
+    all.iter().any(|function| function.usage == Usage::Asks)
 }
 
 #[derive(Debug, Default)]

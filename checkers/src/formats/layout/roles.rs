@@ -363,7 +363,6 @@ impl Roles {
             // `timeout: 500` is a duration, and `failed: 3` is a count.
             Some(Role::Status) if lexicon::flag(name).is_some() && !is_flag => None,
             Some(role) => Some(role),
-            None if !is_explained && uses::is_idle_count(column) => Some(Role::Applied),
             None if is_explained || is_answer && Role::F.fits(name) => Some(Role::Status),
             None if &*plain(name) == "type" && column.all(is_status) => Some(Role::Status),
             None if Role::Type.fits(name) && holds_outcomes(column) => Some(Role::Status),

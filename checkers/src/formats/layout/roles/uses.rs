@@ -37,11 +37,6 @@ pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Opti
     Some(if is_total { Role::Result } else { role })
 }
 
-/// Whether a field such as `deleted_count` is always 0. Its values cannot show what it is for.
-pub(super) fn is_idle_count(column: &Column) -> bool {
-    lexicon::names_removal(&column.name) && column.all(|value| lexicon::truth(value) == Some(false))
-}
-
 /// Whether a logger has written the field, as in `caller: kv/client.go:41`.
 pub(super) fn is_line_of_source(column: &Column) -> bool {
     let is_line = |value: &Value| {
