@@ -14,6 +14,7 @@ const USAGE: &str = "was called wrongly";
 const INTERNAL: &str = "had an internal error";
 const BROKEN: &str = "has an error in its own code";
 const SKIPPED: &str = "skipped all its tests";
+const LISTED: &str = "only listed its tests";
 const UNFINISHED: &str = "did not get through its tests";
 const UNNAMED: &str = "had errors in its fixtures, and printed no reason for them";
 
@@ -92,11 +93,19 @@ pub(super) fn find_in_success(output: &str) -> Option<&'static str> {
             .iter()
             .any(|word| counts(line, word))
     };
+    let has_none_run = !summaries.any(has_run);
+    if has_none_run
+        && [" test collected ", " tests collected "]
+            .iter()
+            .any(|words| last.contains(words))
+    {
+        return Some(LISTED);
+    }
     let is_summary = counts(last, "skipped") && last.contains(" in ");
     let marks = marks(&Vec::from_iter(output.lines()));
     let is_progress =
         last.ends_with("[100%]") && marks.chars().all(|mark| mark == 's') && !marks.is_empty();
-    (is_progress || is_summary && !summaries.any(has_run)).then_some(SKIPPED)
+    (is_progress || is_summary && has_none_run).then_some(SKIPPED)
 }
 
 /// Continues a sentence about a command that has exited with an error. `argv` is empty unless the
@@ -112,6 +121,8 @@ pub(super) fn find(argv: &[String], code: i32, output: &str) -> Option<&'static 
         return None;
     } else if has_only_unnamed_errors(&lines) {
         return Some(UNNAMED);
+    } else if lines.iter().any(|line| is_crash_of_pytest(line)) {
+        return Some(INTERNAL);
     }
     // A script of a shell may run other tools too, which would have printed something.
     let is_named = |word: &String| {
@@ -228,6 +239,12 @@ fn marks(lines: &[&str]) -> String {
     let progress = lines.iter().filter(|line| line.ends_with("%]"));
     let marks = progress.filter_map(|line| line.rsplit_once('[')?.0.split_whitespace().last());
     marks.collect()
+}
+
+/// Whether the line is a frame of an error that has kept pytest from printing its results. It may be
+/// unable to write a report.
+fn is_crash_of_pytest(line: &str) -> bool {
+    line.contains("/_pytest/") && line.ends_with(", in pytest_sessionfinish")
 }
 
 /// Whether pytest shows no more than its progress, with errors and no failures.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import linecache
 import os
 import re
 import traceback
@@ -12,7 +13,7 @@ from typing import IO, Any
 
 import pytest
 
-from faultbench import Cluster, Fault, FaultError, Node, _before_start, _started
+from faultbench import Cluster, Fault, FaultError, _before_start, _started
 
 __all__ = [
     "cluster",
@@ -27,9 +28,11 @@ __all__ = [
 # No store can cause these errors.
 _OWN_KINDS = (ImportError, SyntaxError, FileNotFoundError, PermissionError, pytest.FixtureLookupError)
 _WRONG_CALL = re.compile(r"\(\) (got an unexpected keyword|got multiple values|missing \d+ required|takes )")
-_READS_VARIABLE = re.compile(r"\b(getenv|environ\.get)\(")
-_OF_PYTEST = ("ScopeMismatch", "async def functions", 'Fixture "')
-_OWN_OBJECTS = ("module ", *(f"'{kind.__name__}' object" for kind in (Cluster, Fault, Node)))
+# Reads a variable without a default, and may give its value a name.
+_READS_VARIABLE = re.compile(r"""(?:(\w+) *= *)?(?:os\.)?\b(?:getenv|environ\.get)\(["'](\w+)["']\)""")
+_OWN_OBJECT = re.compile(r"module |'(faultbench\.)?(Cluster|Fault|Node|_Nodes|SubRequest)' object")
+# The parts of pytest that fail a test because of its fixtures, marks or signature.
+_OF_PYTEST = ("_pytest.fixtures", "_pytest.skipping", "_pytest.python")
 
 # For each test or fixture that has the cluster, the faults that it holds.
 _holders: dict[object, list[Fault]] = {}
@@ -94,7 +97,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
 
 @pytest.hookimpl(hookwrapper=True)  # type: ignore[untyped-decorator, unused-ignore]
 def pytest_fixture_setup(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Lets a fixture of several tests hold the faults that it starts."""
+    """Lets a fixture of several tests hold the faults that it starts, and gives its teardown a turn."""
     held: list[Fault] = []
     earlier = list(_started)
     turn = ExitStack()
@@ -104,12 +107,16 @@ def pytest_fixture_setup(request: pytest.FixtureRequest) -> Iterator[None]:
             turn.enter_context(_turn(held))
             request.addfinalizer(turn.close)
 
-    if request.scope == "function":
+    if request.scope == "function" or "FAULTBENCH_RUN_DIR" not in os.environ:
         yield
         return
+    # Finalizers run in reverse order, so these two surround those of the fixture.
+    teardown = ExitStack()
+    request.addfinalizer(teardown.close)
     _before_start.append(take_turn)
     yield
     _before_start.remove(take_turn)
+    request.addfinalizer(lambda: teardown.enter_context(_alone()))
     held.extend(fault for fault in _started if fault not in earlier)
 
 
@@ -120,19 +127,26 @@ def cluster() -> Iterator[Cluster]:
         yield shared
 
 
+def _uses_unset_variable(frame: traceback.FrameSummary) -> bool:
+    line = frame.line or ""
+    reads = _READS_VARIABLE.finditer("".join(linecache.getlines(frame.filename)))
+    unset = (read for read in reads if read[2] not in os.environ)
+    return any(read[0] in line or read[1] in re.findall(r"\w+", line) for read in unset)
+
+
 def _is_own(failure: pytest.ExceptionInfo[BaseException]) -> bool:
     error = failure.value
-    if isinstance(error, TypeError):
+    frames = traceback.extract_tb(failure.tb)
+    modules = [frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(failure.tb)]
+    if isinstance(error, (TypeError, AttributeError)):
         # Unpacked arguments may come from a response.
-        lines = "".join(frame.line or "" for frame in traceback.extract_tb(failure.tb, limit=-1))
-        is_wrong_call = _WRONG_CALL.search(str(error)) is not None and "*" not in lines
-        return is_wrong_call or _READS_VARIABLE.search(lines) is not None
-    if isinstance(error, AttributeError):
-        return str(error).startswith(_OWN_OBJECTS)
+        is_wrong_call = _WRONG_CALL.search(str(error)) is not None and "*" not in (frames[-1].line or "")
+        is_unset = "NoneType" in str(error) and any(map(_uses_unset_variable, frames))
+        return is_wrong_call or is_unset or _OWN_OBJECT.match(str(error)) is not None
     if isinstance(error, KeyError):
-        return failure.traceback[-1].frame.f_globals.get("__name__") in ("os", "faultbench")
+        return modules[-1] in ("os", "faultbench")
     if isinstance(error, pytest.fail.Exception):
-        return str(error).startswith(_OF_PYTEST)
+        return [module for module in modules if module != "_pytest.outcomes"][-1] in _OF_PYTEST
     # A variable may be unbound because the store never answered.
     return isinstance(error, _OWN_KINDS) or type(error) is NameError
 
