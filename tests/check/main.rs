@@ -14,6 +14,7 @@ mod outcomes;
 mod own_runs;
 mod readings;
 mod refusals;
+mod spellings;
 mod structs;
 mod unused;
 mod wrapped;

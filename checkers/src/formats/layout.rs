@@ -32,6 +32,7 @@ mod sequence;
 mod shapes;
 mod spans;
 mod table;
+mod two_words;
 mod versions;
 mod wrapped;
 mod wrapper;
@@ -226,6 +227,7 @@ impl Layout {
         guesses
             .rivals
             .extend(wrapped::rivals(&layout.data(), &layout.calls));
+        (guesses.rivals).extend(two_words::rivals(&layout.data(), &layout.calls));
         layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
         layout.impossible = Impossible::find(
             &layout.data(),
@@ -354,7 +356,8 @@ impl Layout {
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
         let found = data.found_by_refusal(&call);
-        let has_created = data.has_found_key(&call) == Some(false);
+        let has_created =
+            function.usage == Usage::Writes && data.has_found_key(&call) == Some(false);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
             _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),

@@ -390,6 +390,19 @@ pub(crate) fn whole_number(value: &Value) -> Option<i64> {
     value.as_int().or_else(|| value.as_name()?.parse().ok())
 }
 
+/// The count in the answer of an update, which may also be a text such as `True` or `DELETE 1`.
+pub(crate) fn count(answer: &Value) -> Option<i64> {
+    whole_number(answer).or_else(|| match answer.as_name()? {
+        text if text.eq_ignore_ascii_case("true") => Some(1),
+        text if text.eq_ignore_ascii_case("false") => Some(0),
+        text => match text.rsplit_once([' ', ':'])?.1 {
+            "0" => Some(0),
+            "1" => Some(1),
+            _ => None,
+        },
+    })
+}
+
 /// Whether the value is one that Go and C write for a field that is not in use.
 pub(super) fn is_zero(value: &Value) -> bool {
     matches!(value, Value::Nil | Value::Int(0)) || value.as_name() == Some("")

@@ -9,7 +9,7 @@ mod text;
 use std::borrow::Cow;
 
 use super::hints::ErrorText;
-use super::lexicon::{Meaning, Role, Usage, whole_number};
+use super::lexicon::{Meaning, Role, Usage, count};
 use super::names::may_be_client;
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
@@ -424,7 +424,7 @@ impl Map {
             Value::List(pair) if pair.len() == 2 && op.key.is_none() => &mut pair[1],
             result => result,
         };
-        match (whole_number(result), &result) {
+        match (count(result), &result) {
             (Some(count @ 0..=1), _) => *result = Value::Bool(count == 1),
             (Some(_), _) | (_, Value::Float(_) | Value::BigNumber(_)) => {
                 let count = std::mem::replace(result, Value::Bool(true));

@@ -18,8 +18,8 @@ pub(super) struct Detected {
     pub functions: Vec<(String, MappedFunction)>,
     /// Explains an ambiguous choice and how to override it.
     pub notes: Vec<String>,
-    /// A weaker model that other tools use for the same operations.
-    pub weaker: Option<&'static str>,
+    /// Another model for the same operations, under which a violation may be none.
+    pub other: Option<&'static str>,
 }
 
 impl Detected {
@@ -288,6 +288,11 @@ fn by_function(seen: &Sample<'_>) -> Option<Detected> {
                 "a queue that may reorder and repeat elements, because it has a drain; use \
                  --model queue to require FIFO order, or unordered-queue to forbid only repeats",
             ),
+            // Many queues have these names for their functions too.
+            "stack" => Detected {
+                other: Some("queue"),
+                ..Detected::of("stack")
+            },
             model => Detected::of(model),
         })
 }
@@ -439,7 +444,7 @@ fn growing_set(seen: &Sample<'_>) -> Detected {
                 comments to check only the order in which rows appear";
     Detected {
         functions: words::in_words_of(set, &seen.functions).unwrap_or_default(),
-        weaker: seen.has("write").then_some("comments"),
+        other: seen.has("write").then_some("comments"),
         ..Detected::noted("set", note)
     }
 }

@@ -15,7 +15,7 @@ use super::clues::payload;
 use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
-use crate::formats::lexicon::{Meaning, Usage, is_removal, whole_number};
+use crate::formats::lexicon::{self, Meaning, Usage, is_removal};
 use crate::formats::map::result_of;
 use crate::formats::swaps;
 use crate::history::by_int::ByInt;
@@ -149,7 +149,7 @@ impl Echoes {
             return;
         };
         let answer = payload(&op.value);
-        habit.has_one |= op.kind == OpType::Ok && whole_number(answer) == Some(1);
+        habit.has_one |= op.kind == OpType::Ok && lexicon::count(answer) == Some(1);
         let is_settled = !is_early && habit.first.is_some() && op.kind == OpType::Ok;
         if is_settled || op.kind == OpType::Info || answer.as_name().and_then(Meaning::of).is_some()
         {
@@ -196,10 +196,7 @@ impl Echoes {
             let may_be_refusal =
                 Usage::of(&habit.f) == Some(Usage::Swaps) && habit.counts > 0 && habit.others == 0;
             if (may_be_count || may_be_refusal) && habit.echoes == 0 {
-                let f = &habit.f;
-                let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
-                let [void, flag] = [Map::of_void(f), Map::of_flag(f)].map(Choice::Map);
-                let [milder, stricter] = Alternative::both_ways(&question, void, flag);
+                let [milder, stricter] = habit.as_flags(Choice::Map(Map::of_void(&habit.f)));
                 understood.alternatives.push(milder);
                 (understood.alternatives).extend(may_be_count.then_some(stricter));
             }
@@ -213,6 +210,26 @@ impl Echoes {
                 understood.notes.push(note);
             }
         }
+    }
+
+    /// The readings in which the 1 and 0 of a lock say whether it was granted. Its model takes
+    /// them for fencing tokens, or ignores them.
+    pub fn of_locks(&self, understood: &Understood, map: &Map) -> Vec<Alternative> {
+        let has_only_counts = |habit: &&Habit| {
+            understood.words.function(&habit.f) == "acquire"
+                && habit.counts > 0
+                && habit.others + habit.echoes == 0
+                && !map.is_void(&habit.f)
+        };
+        let both_ways = |habit: &Habit| {
+            let this = match understood.model.name {
+                name @ "fenced-lock" => Choice::Model(name),
+                _ => Choice::Map(Map::of_void(&habit.f)),
+            };
+            habit.as_flags(this)
+        };
+        let habits = self.habits.iter().filter(has_only_counts);
+        habits.flat_map(both_ways).collect()
     }
 
     /// Names an answer that breaks the habit of its function.
@@ -232,11 +249,18 @@ impl Echoes {
 
 impl Habit {
     fn count(&mut self, answer: &Value) {
-        let number = whole_number(answer);
+        let number = lexicon::count(answer);
         let is_count = matches!(number, Some(0 | 1));
         self.has_one |= number == Some(1);
         self.counts += usize::from(is_count);
         self.others += usize::from(!is_count);
+    }
+
+    /// The milder and the stricter reading in which its counts are flags. `this` is the present one.
+    fn as_flags(&self, this: Choice) -> [Alternative; 2] {
+        let f = &self.f;
+        let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
+        Alternative::both_ways(&question, this, Choice::Map(Map::of_flag(f)))
     }
 
     /// The first answer that should have repeated its argument.

@@ -295,6 +295,9 @@ impl Survey {
             .extend(Alternative::of_errors(objects, map).filter(|_| is_register));
         replaced::conclude(&self.sample, &mut understood, map);
         self.echoes.conclude(&mut understood, map);
+        let mut of_locks = self.echoes.of_locks(&understood, map);
+        of_locks.retain(|open| asked.model.is_none() || !matches!(open.this, Choice::Model(_)));
+        understood.alternatives.extend(of_locks);
         let bystanders = words::bystanders(&self.sample, &understood.words);
         understood.notes.extend(bystanders);
         Ok(understood)
@@ -328,7 +331,7 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
         calls.iter().filter(is_wanted).map(|op| &op.value)
     };
     let is_wrapper = |value: &Value| match value {
-        Value::Str(text) => text.ends_with(['}', ']', ')']),
+        Value::Str(text) => text.ends_with(['}', ']', ')', '\'']),
         value => matches!(value, Value::Map(_) | Value::List(_)),
     };
     let is_object = |value: &Value| matches!(value, Value::Map(_));

@@ -167,7 +167,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         asked.independent.or(hint).or(named).is_none() && model.has_keys() && are_pairs(&ours);
     let is_text_open = !is_asked && texts == QuotedNumbers::Some;
     let pairs = is_keyed_open.then_some(is_keyed);
-    let mut alternatives = alternatives(pairs, is_text_open, (model, choice.weaker));
+    let mut alternatives = alternatives(pairs, is_text_open, (model, choice.other));
     alternatives.append(&mut of_counters);
     Ok(Understood {
         alternatives,
@@ -221,7 +221,7 @@ fn learn_locks(
 fn alternatives(
     is_keyed: Option<bool>,
     has_mixed_numbers: bool,
-    (model, weaker): (&ModelKind, Option<&'static str>),
+    (model, other_model): (&ModelKind, Option<&'static str>),
 ) -> Vec<Alternative> {
     let pairs = is_keyed.map(|is_so| {
         let [this, other] = [is_so, !is_so].map(Choice::Independent);
@@ -231,8 +231,8 @@ fn alternatives(
         let [this, other] = [false, true].map(Choice::NumbersInText);
         Alternative::milder("whether \"4\" equals 4", this, other)
     });
-    let models = weaker.map(|weaker| {
-        let [this, other] = [model.name, weaker].map(Choice::Model);
+    let models = other_model.map(|other_model| {
+        let [this, other] = [model.name, other_model].map(Choice::Model);
         Alternative::milder("what its store promises", this, other)
     });
     [pairs, numbers, models].into_iter().flatten().collect()

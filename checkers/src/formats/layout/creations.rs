@@ -13,26 +13,31 @@ use crate::formats::unused;
 
 const HTTP_CREATED: &str = "201";
 
-/// Notes the status that the map gives such a word, or else offers that reading.
+/// Notes the field in which the map names a word for a new key, or else offers that reading.
 pub(super) fn find(
     (table, roles): (&Table, &Roles),
     calls: &Calls,
     habits: &mut [Habits],
     guesses: &mut Guesses,
 ) {
-    let is_write = |call: &&Call| {
-        call.outcome == Meaning::Ok && calls.functions.all[call.f as usize].usage == Usage::Writes
+    let may_create = |call: &&Call| {
+        let function = &calls.functions.all[call.f as usize];
+        call.outcome == Meaning::Ok && (function.usage == Usage::Writes || function.adds())
     };
-    for column in roles.all(Role::Status).iter().copied() {
+    let answers = roles
+        .all(Role::Status)
+        .iter()
+        .chain(roles.all(Role::Result));
+    for column in answers.copied() {
         let path = &table.columns[column].path;
         let (mut has_code, mut has_other) = (false, false);
-        for call in calls.all.iter().filter(is_write) {
+        for call in calls.all.iter().filter(may_create) {
             let cell = call.answered().and_then(|row| table.cell(row, column));
             let word = cell.map(word_of).unwrap_or_default();
             if cell.is_some() && table.map.tells_creation(path) {
                 habits[call.f as usize].existed = Some(column);
             }
-            has_code |= word == HTTP_CREATED;
+            has_code |= word == HTTP_CREATED && roles.of(column) == Some(Role::Status);
             has_other |= word != HTTP_CREATED;
         }
         // Some stores answer every write with that code.

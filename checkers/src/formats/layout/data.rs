@@ -281,6 +281,15 @@ impl Data<'_> {
                 Ok(swaps::success_that_found(result.into_owned()))
             }
             (_, Some(flag), _) => Ok(Value::Bool(flag)),
+            (Usage::Asks, _, Some((column, result)))
+                if self.roles.of(column) == Some(Role::Result)
+                    && let Some(is_there) = lexicon::truth(&result) =>
+            {
+                Ok(Value::Bool(is_there))
+            }
+            (Usage::Updates, ..) if let Some(was_there) = self.has_found_key(call) => {
+                Ok(Value::Bool(!was_there))
+            }
             _ if self.broken_echo(call).is_some() => Ok(argument.clone()),
             (_, _, Some((_, result)))
                 if self.table.map.answers_flag(&function.name) && result.as_int().is_some() =>
@@ -305,17 +314,17 @@ impl Data<'_> {
         }
     }
 
-    /// Whether a successful write says that its key existed, if some writes say so.
+    /// Whether a successful write says that its key or its element existed, if some writes say so.
     pub fn has_found_key(&self, call: &Call) -> Option<bool> {
-        let (f, habits) = (
-            &self.functions[call.f as usize].name,
+        let (function, habits) = (
+            &self.functions[call.f as usize],
             &self.habits[call.f as usize],
         );
+        let replaces = ["put", "set", "write"].contains(&&*function.name) && !habits.has_results;
         let is_judged = call.outcome == Meaning::Ok
-            && ["put", "set", "write"].contains(&&**f)
-            && !habits.has_results
+            && (replaces || function.adds())
             && !self.roles.has(Role::Version)
-            && !self.table.map.is_void(f);
+            && !self.table.map.is_void(&function.name);
         let column = habits.existed.filter(|_| is_judged)?;
         let cell = self.table.cell(call.answered()?, column)?;
         let path = &self.table.columns[column].path;
@@ -414,7 +423,8 @@ impl Data<'_> {
         let is_count = *result == Value::Int(0)
             && call.outcome == Meaning::Ok
             && habits.flag.is_none()
-            && (function.usage == Usage::Swaps || function.may_change_nothing(self.functions));
+            && (matches!(function.usage, Usage::Swaps | Usage::Tries)
+                || function.may_change_nothing(self.functions));
         let is_always_zero = is_zero(result) && !habits.has_results;
         is_always_zero && has_other_answer && !is_count
             || map.is_void(&function.name)

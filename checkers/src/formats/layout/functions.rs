@@ -32,6 +32,11 @@ impl Function {
         is_removal(&self.name)
     }
 
+    /// Whether it may add an element to a set.
+    pub fn adds(&self) -> bool {
+        matches!(&*self.name, "add" | "insert")
+    }
+
     /// Whether it is a removal or an update of a set, which usually says if it has changed anything.
     pub fn may_change_nothing(&self, all: &[Function]) -> bool {
         self.removes() || self.usage == Usage::Updates && has_lookups(all)

@@ -37,6 +37,9 @@ struct Spread {
     successes: usize,
     answers_to_reads: usize,
     of_swaps: usize,
+    /// The records in which it is more than the zero that a struct has in an unused field.
+    set_in_swaps: usize,
+    set_elsewhere: usize,
 }
 
 impl Spread {
@@ -125,7 +128,15 @@ pub(super) fn settle(
         {
             return Err(refusal((data, calls), (at, spread), &keys, &readings));
         }
-        rivals.extend(may_hold_data.then(|| as_result(&column.path)));
+        rivals.extend(may_hold_data.then(|| as_role(&column.path, Role::Result, "the result")));
+        if !is_incidental && spread.set_in_swaps > 0 && spread.set_elsewhere == 0 {
+            let vacant = [Role::Old, Role::New]
+                .into_iter()
+                .filter(|role| !roles.has(*role));
+            rivals.extend(
+                vacant.map(|role| as_role(&column.path, role, "an argument of a compare-and-set")),
+            );
+        }
         rivals.extend(Reading::offer(&column.path, readings));
     }
     rivals.extend(as_keys(data, calls, clock, &keys));
@@ -314,7 +325,7 @@ fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
         let usage = call.map(|call| calls.functions.all[call.f as usize].usage);
         let answered = call.filter(|call| call.answered() == Some(row));
         let is_success = answered.is_some_and(|call| call.outcome == Meaning::Ok);
-        for (column, _) in table.cells(row).filter(|(_, value)| !value.is_nil()) {
+        for (column, value) in table.cells(row).filter(|(_, value)| !value.is_nil()) {
             let spread = &mut spreads[column];
             spread.first = if spread.rows == 0 { row } else { spread.first };
             spread.rows += 1;
@@ -322,7 +333,10 @@ fn spreads(table: &Table, calls: &Calls) -> Vec<Spread> {
             spread.answers += usize::from(answered.is_some());
             spread.successes += usize::from(is_success);
             spread.answers_to_reads += usize::from(is_success && usage == Some(Usage::Reads));
-            spread.of_swaps += usize::from(usage == Some(Usage::Swaps));
+            let (is_swap, is_set) = (usage == Some(Usage::Swaps), !lexicon::is_zero(value));
+            spread.of_swaps += usize::from(is_swap);
+            spread.set_in_swaps += usize::from(is_set && is_swap);
+            spread.set_elsewhere += usize::from(is_set && !is_swap);
         }
     };
     for call in &calls.all {
@@ -370,11 +384,11 @@ fn holds_written_values(data: &Data, calls: &Calls, at: Col) -> bool {
         && (of_usage(Usage::Reads).filter_map(filled)).any(|value| written.contains(&value))
 }
 
-fn as_result(path: &str) -> Rival {
+fn as_role(path: &str, role: Role, what: &str) -> Rival {
     Rival {
-        question: format!("whether `{path}` is the result"),
+        question: format!("whether `{path}` is {what}"),
         this: Map::of_field(Role::Ignore, path),
-        other: Map::of_field(Role::Result, path),
+        other: Map::of_field(role, path),
         is_stricter: false,
     }
 }

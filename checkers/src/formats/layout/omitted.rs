@@ -254,7 +254,7 @@ impl File<'_> {
         })
     }
 
-    /// Some calls answer true, and others nothing.
+    /// Some calls answer true or 1, and others nothing.
     fn without_answer(&self, function: &Function, own: &[usize]) -> Option<Silence> {
         if matches!(function.usage, Usage::Reads | Usage::Other) {
             return None;
@@ -267,11 +267,17 @@ impl File<'_> {
                 .copied()
                 .filter(|it| self.said[*it] == Said::Nothing)
         };
+        let may_count =
+            is_conditional(function) || function.removes() || function.usage == Usage::Asks;
+        let is_yes = |answer: &Value, at: Col| {
+            let is_result = self.roles.of(at) == Some(Role::Result);
+            *answer == Value::Bool(true) || may_count && is_result && *answer == Value::Int(1)
+        };
         let at = columns.find(|at| {
             let mut answers = successes()
                 .filter_map(|call| self.cell(call, *at))
                 .peekable();
-            answers.peek().is_some() && answers.all(|answer| *answer == Value::Bool(true))
+            answers.peek().is_some() && answers.all(|answer| is_yes(answer, *at))
         })?;
         let is_silent = |call: &usize| {
             self.cell(*call, at).is_none() && !self.has_result(&self.calls.all[*call])
@@ -332,6 +338,8 @@ impl File<'_> {
                     || result.as_name().and_then(Meaning::of).is_some()
             })
         };
+        // A compare-and-set that answers the value it found may have found nil.
+        let shows_found = table.map.answers_current(&function.name);
         let is_open = if function.usage == Usage::Reads {
             // Only a read that says in another way that it found nothing leaves a use for null.
             let found_nothing = |call: &usize| {
@@ -350,7 +358,7 @@ impl File<'_> {
             };
             silent.iter().any(is_null) || table.map.meaning(&function.name, "").is_some()
         } else {
-            function.name == "txn" || answered.iter().all(is_usual)
+            shows_found || function.name == "txn" || answered.iter().all(is_usual)
         };
         // Go leaves out a flag that is false.
         let is_omitted = |at: &Col| {
@@ -365,7 +373,7 @@ impl File<'_> {
             field: Some(field),
             calls: silent,
             this: Meaning::Ok,
-            other: Some(Meaning::Info),
+            other: Some(if shows_found { Meaning::No } else { Meaning::Info }),
             is_likely: false,
         })
     }

@@ -376,7 +376,9 @@ impl Clues<'_> {
         if is_troubled || self.roles.type_decides(self.table, row) && !lexicon::is_trouble(&word) {
             return Ok(Meaning::Ok);
         }
-        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let function = &self.functions[call.f as usize];
+        let reads = function.usage == Usage::Reads;
+        let may_miss = reads || function.removes();
         let has_data = has_data((self.table, self.roles), row);
         let may_be_absent = reads && ErrorText::of(value).absence().is_some();
         let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
@@ -396,7 +398,7 @@ impl Clues<'_> {
         for other in ["fail", "absent"]
             .map(entry)
             .into_iter()
-            .take(1 + usize::from(reads))
+            .take(1 + usize::from(may_miss))
         {
             if self.guesses.rivals.iter().any(|rival| rival.other == other) {
                 continue;
@@ -405,7 +407,8 @@ impl Clues<'_> {
                 return Err(refusal());
             }
             let third = entry(if other == entry("fail") { "absent" } else { "fail" }).option();
-            let third = if reads { format!(" (it could also be {third})") } else { String::new() };
+            let third =
+                if may_miss { format!(" (it could also be {third})") } else { String::new() };
             self.guesses.rivals.push(Rival {
                 question: format!("what the status `{word:.60}` means{third}"),
                 this: entry("info"),

@@ -69,7 +69,8 @@ pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock
                 deleted_before = deleted_before.max(begun);
             }
             let overlaps_next = writes.get(at + 1).is_some_and(|((next, _), _)| next <= end);
-            if data.has_found_key(call) == Some(true)
+            if data.usage(call) == Usage::Writes
+                && data.has_found_key(call) == Some(true)
                 && written_until < Some(deleted_before)
                 && !overlaps_next
             {

@@ -376,16 +376,30 @@ impl Table {
     }
 }
 
-/// The object or list in a text such as a response's body, or Rust's `Some(4)`.
+/// The object or list in a text such as a response's body, Rust's `Some(4)`, Java's `Optional[4]` or
+/// Python's `b'4'`.
 pub(super) fn opened(text: &str) -> Option<Value> {
     let parsed = |text| csv::nested(text, &mut Scratch::default());
     if text.starts_with(['{', '[']) {
         return parsed(text);
     }
-    let (name, inner) = text.strip_suffix(')')?.split_once('(')?;
-    let is_variant = name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphabetic);
+    let between = |start, end| text.strip_prefix(start)?.strip_suffix(end);
+    let (name, inner) = if text == "Optional.empty" {
+        ("Optional", "null")
+    } else if let Some(inner) = between("Optional[", ']') {
+        ("Optional", inner)
+    } else if let Some(inner) = between("b'", '\'') {
+        ("bytes", inner)
+    } else {
+        let is_variant = |name: &str| {
+            name.starts_with(char::is_uppercase) && name.chars().all(char::is_alphabetic)
+        };
+        text.strip_suffix(')')?
+            .split_once('(')
+            .filter(|(name, _)| is_variant(name))?
+    };
     let inner = parsed(inner).unwrap_or_else(|| Value::str(inner));
-    is_variant.then(|| Value::Map(vec![(Value::str(name), inner)]))
+    Some(Value::Map(vec![(Value::str(name), inner)]))
 }
 
 /// The integer in a text such as `4.0`.

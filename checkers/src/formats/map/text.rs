@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Dates, EXACT, Map, ROUNDED, Ties};
+use super::{CREATED, Dates, EXACT, Map, ROUNDED, Ties};
 use crate::formats::lexicon::{Meaning, Role};
 use crate::formats::times;
 
@@ -20,7 +20,7 @@ impl Map {
         match (name, word, value) {
             (.., "") => return Err("expected something after the `=`".to_owned()),
             // `value` says that a result is just what it is.
-            ("result", Some(word), "value") | ("result", Some(word @ ""), "zero") => {
+            ("result", Some(word), "value" | CREATED) | ("result", Some(word @ ""), "zero") => {
                 self.add(&Map::of_word(name, word, value));
             }
             ("result" | "error", Some(_), _) if Meaning::from_name(value).is_none() => {

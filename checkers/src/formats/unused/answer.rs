@@ -176,8 +176,8 @@ impl Answers {
         let falses = Vec::from_iter(self.of_successes().filter(is_false));
         let is_of_transactions =
             functions.those(|_, function| function.name == "txn") & having != 0;
+        let removals = functions.those(|_, function| lexicon::is_removal(&function.name));
         let may_answer_removal = || {
-            let removals = functions.those(|_, function| lexicon::is_removal(&function.name));
             having & removals & !self.answered != 0 && self.is_flag() && may_be_blank_result(path)
         };
         let (what, role) = if having == 0 || is_of_transactions {
@@ -213,8 +213,13 @@ impl Answers {
             self.filled & !writes == 0
         };
         let creations = (self.of_successes()).filter(|_| role == Role::Applied && is_of_writes);
+        // A flag such as `missing` is true if a removal has not found its key.
+        let is_true = |word: &&Word| lexicon::truth(&word.value) == Some(true);
+        let miss = (self.of_successes().find(is_true))
+            .filter(|_| role == Role::Applied && self.filled & !removals == 0);
         uses.flat_map(|(what, role)| Reading::both_ways(what, role, Map::of_field(role, path)))
-            .chain(creations.map(|word| as_creation(path, &word.value)))
+            .chain(creations.map(|word| as_presence(path, &word.value, CREATED)))
+            .chain(miss.map(|word| as_presence(path, &word.value, Meaning::Absent.name())))
             .collect()
     }
 
@@ -395,18 +400,19 @@ fn is_refusal(value: &Value) -> bool {
     ErrorText::of(value).lost_answer().is_none()
 }
 
-/// The reading in which this value of a flag says that a write has created its key.
-fn as_creation(path: &str, value: &Value) -> Reading {
+/// The reading in which this value of a flag says that the key did not exist. A removal's usual
+/// flag says the opposite, so that reading of it cannot withhold `valid`.
+fn as_presence(path: &str, value: &Value, meaning: &str) -> Reading {
     let mut map = Map::of_field(Role::Status, path);
-    map.add(&Map::of_word(path, &word_of(value), CREATED));
+    map.add(&Map::of_word(path, &word_of(value), meaning));
     for word in ["", ANY] {
         map.add(&Map::of_word(path, word, Meaning::Ok.name()));
     }
     Reading {
-        what: "the flag that tells a new key from one that existed",
+        what: "the flag that says whether the key existed",
         role: Role::Found,
         map,
-        is_stricter: true,
+        is_stricter: meaning == CREATED,
     }
 }
 

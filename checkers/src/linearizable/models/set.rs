@@ -137,6 +137,9 @@ impl Vocabulary for Sets {
                 let there = op.value == Value::Bool(true);
                 Ok(Some(SetOp::Contains(*element, there)))
             }
+            (SetOp::Contains(..), _) if op.value.is_nil() => {
+                bad("true or false; if another field has the result, pass --map result=FIELD")
+            }
             (SetOp::Contains(..), _) => bad("a pair [element true] or [element false]"),
             (SetOp::Read(_), Some(items)) => {
                 let mut elements: Vec<ValueId> =

@@ -37,6 +37,22 @@ pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Opti
     Some(if is_total { Role::Result } else { role })
 }
 
+/// Finds the `value` of answers such as `{"value": null}`, if no read has found anything and other
+/// answers are no objects.
+pub(super) fn find_empty_results(table: &Table, roles: &mut Roles) {
+    for (at, column) in table.columns.iter().enumerate() {
+        let is_mixed_answer = |above: Col| {
+            let answer = &table.columns[above];
+            roles.of(above).is_none() && answer.filled > 0 && Role::Result.fits(&answer.name)
+        };
+        let is_empty = column.filled == 0 && !column.has_parts && roles.of(at).is_none();
+        if is_empty && Role::Value.fits(&column.name) && column.parent.is_some_and(is_mixed_answer)
+        {
+            roles.give(at, Role::Result);
+        }
+    }
+}
+
 /// Whether a logger has written the field, as in `caller: kv/client.go:41`.
 pub(super) fn is_line_of_source(column: &Column) -> bool {
     let is_line = |value: &Value| {

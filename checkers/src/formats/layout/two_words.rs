@@ -1,0 +1,67 @@
+//! Finds the updates that answer one of two unknown words, such as `added` and `exists`. Either word
+//! may say that the call has changed nothing.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashSet;
+
+use super::calls::Calls;
+use super::data::Data;
+use super::table::{Col, opened};
+use crate::formats::lexicon::{self, Meaning, Usage};
+use crate::formats::map::{CREATED, Map, Rival, word_of};
+
+pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
+    // An answer may repeat the element, or be the value that a removal has found.
+    let sent = LazyCell::new(|| {
+        let values = calls
+            .all
+            .iter()
+            .filter(|call| data.usage(call) != Usage::Reads);
+        let values =
+            values.filter_map(|call| data.stored(call).or_else(|| data.argument(call).ok()));
+        FxHashSet::from_iter(values.map(|value| value.identity()))
+    });
+    let mut words = BTreeMap::<(usize, Col), BTreeSet<String>>::new();
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let f = call.f as usize;
+        let (function, habits) = (&data.functions[f], &data.habits[f]);
+        if !(function.removes() || function.adds()) || habits.flag.or(habits.existed).is_some() {
+            continue;
+        }
+        if let Some((column, result)) = data.telling_result(call)
+            && lexicon::count(&result).is_none()
+            && result.as_name().is_some_and(|text| opened(text).is_none())
+            && !sent.contains(&result.identity())
+        {
+            let seen = words.entry((f, column)).or_default();
+            seen.extend((seen.len() <= 2).then(|| word_of(&result).into_owned()));
+        }
+    }
+    let mut rivals = Vec::new();
+    for ((f, column), seen) in words {
+        let Ok([one, other]) = <[String; 2]>::try_from(Vec::from_iter(seen)) else {
+            continue;
+        };
+        let (function, path) = (&data.functions[f], &data.table.columns[column].path);
+        let meaning = if function.removes() { Meaning::Absent.name() } else { CREATED };
+        let reading = |word: &str, opposite: &str| {
+            let mut map = Map::of_word(path, word, meaning);
+            map.add(&Map::of_word(path, opposite, Meaning::Ok.name()));
+            map
+        };
+        let rival = |word: &str, opposite: &str| Rival {
+            question: format!(
+                "what the result `{word:.60}` of `{}` means (it could also be {})",
+                function.name,
+                reading(opposite, word).option()
+            ),
+            this: Map::of_void(&function.name),
+            other: reading(word, opposite),
+            is_stricter: true,
+        };
+        rivals.extend([rival(&one, &other), rival(&other, &one)]);
+    }
+    rivals
+}

@@ -1,0 +1,227 @@
+//! How an answer is spelled neither accuses a correct store nor excuses a broken one.
+
+use faultbench_checkers::check::report::Validity;
+use serde_json::{Value, json};
+
+use super::expect;
+use super::layouts::analysed;
+use super::structs::{get, put, with_all_fields};
+
+/// The history gets the right verdict, or none but this option, which then leads to it.
+#[track_caller]
+fn assert_leads_to(history: &str, option: &str, right: Validity) {
+    let verdict = |map: &str| analysed(history, None, map).map(|found| found.report.validity);
+    match verdict("") {
+        Ok(found) => assert_eq!(found, right, "{history}"),
+        Err(reason) => assert!(
+            reason.contains(&format!("--map '{option}'")),
+            "{reason}\n{history}"
+        ),
+    }
+    assert_eq!(verdict(option), Ok(right), "{history}");
+}
+
+/// The results for yes and for no that `flag=` reads.
+fn counts() -> [[Value; 2]; 4] {
+    [
+        [json!(1), json!(0)],
+        [json!("True"), json!("False")],
+        [json!("DELETE 1"), json!("DELETE 0")],
+        [json!(":1"), json!(":0")],
+    ]
+}
+
+/// A correct history, in which the update changes something only the first time, and a broken one.
+fn twice(update: &Value, field: &str, [yes, no]: &[Value; 2]) -> [(String, Validity); 2] {
+    [
+        ([yes, no, no], Validity::Valid),
+        ([no, yes, no], Validity::Invalid),
+    ]
+    .map(|(answers, right)| {
+        let mut calls = Vec::from(answers.map(|answer| {
+            let mut call = update.clone();
+            call[field] = answer.clone();
+            call
+        }));
+        if update["op"] == "delete" {
+            calls.splice(0..0, [put("a"), get("a")]);
+        } else {
+            calls.push(json!({ "op": "contains", "value": 7, "result": true }));
+        }
+        (with_all_fields(json!({}), &calls), right)
+    })
+}
+
+#[test]
+fn a_count_is_judged_in_any_spelling() {
+    for (update, option) in [
+        (json!({ "op": "delete" }), "flag=delete"),
+        (json!({ "op": "add", "value": 7 }), "flag=add"),
+    ] {
+        for (history, right) in counts()
+            .iter()
+            .flat_map(|words| twice(&update, "result", words))
+        {
+            assert_leads_to(&history, option, right);
+        }
+    }
+}
+
+#[test]
+fn either_of_two_words_may_say_that_nothing_has_changed() {
+    let (delete, add) = (
+        json!({ "op": "delete" }),
+        json!({ "op": "add", "value": 7 }),
+    );
+    for (update, field, words, option) in [
+        (
+            &delete,
+            "result",
+            [json!("gone"), json!("noop")],
+            "result:noop=absent,result:gone=ok",
+        ),
+        (
+            &add,
+            "result",
+            [json!("added"), json!("exists")],
+            "result:added=created,result:exists=ok",
+        ),
+        (
+            &add,
+            "status",
+            [json!(201), json!(200)],
+            "status:201=created",
+        ),
+        (
+            &delete,
+            "missing",
+            [json!(false), json!(true)],
+            "status=missing,missing:true=absent,missing:=ok,missing:*=ok",
+        ),
+    ] {
+        for (history, right) in twice(update, field, &words) {
+            assert_leads_to(&history, option, right);
+        }
+    }
+}
+
+#[test]
+fn the_values_that_removals_have_found_are_no_such_words() {
+    let delete = |value| json!({ "op": "delete", "result": value });
+    let calls = [put("a"), get("a"), delete("a"), put("b"), delete("b")];
+    expect(&[], &with_all_fields(json!({}), &calls), 0, "valid");
+}
+
+#[test]
+fn an_unknown_status_of_a_removal_may_say_that_it_found_nothing() {
+    let delete = |status| json!({ "op": "delete", "status": status });
+    let calls = [put("a"), delete("ok"), put("b"), delete("noop")];
+    let history = with_all_fields(json!({ "status": "ok" }), &calls);
+    assert_leads_to(&history, "status:noop=absent", Validity::Invalid);
+}
+
+#[test]
+fn a_lock_may_answer_1_and_0() {
+    let history = |results: [u8; 2]| {
+        let calls = results.map(|result| json!({ "op": "acquire", "result": result }));
+        with_all_fields(json!({}), &calls)
+    };
+    for model in [&[][..], &["--model", "mutex"]] {
+        expect(
+            model,
+            &history([1, 0]),
+            2,
+            "valid with --map 'flag=acquire'",
+        );
+    }
+    expect(
+        &["--model", "fenced-lock"],
+        &history([1, 0]),
+        1,
+        "VIOLATION",
+    );
+    expect(&[], &history([1, 1]), 1, "VIOLATION");
+}
+
+#[test]
+fn a_lookup_may_answer_1_and_0() {
+    let history = |result: u8| {
+        let contains = json!({ "op": "contains", "value": 7, "result": result });
+        with_all_fields(json!({}), &[json!({ "op": "add", "value": 7 }), contains])
+    };
+    expect(&[], &history(1), 0, "valid");
+    expect(&[], &history(0), 1, "VIOLATION");
+}
+
+#[test]
+fn a_cas_without_its_usual_answer_may_have_been_refused() {
+    let cas = |old, result: Value| json!({ "op": "cas", "old": old, "new": "b", "result": result });
+    let mut refused = cas("z", Value::Null);
+    let calls = [refused.clone(), put("a"), cas("a", json!("a")), get("b")];
+    let said = "valid with --map 'cas:=no'";
+    expect(
+        &["--map", "current=cas"],
+        &with_all_fields(json!({}), &calls),
+        2,
+        said,
+    );
+
+    refused.as_object_mut().unwrap().remove("result");
+    let calls = [put("a"), refused, cas("a", json!(1)), get("b")];
+    expect(&[], &with_all_fields(json!({}), &calls), 2, said);
+}
+
+#[test]
+fn a_field_that_only_a_cas_fills_may_be_its_argument() {
+    let calls = [
+        json!({ "op": "put", "arg": 1 }),
+        json!({ "op": "cas", "expect": 1, "update": 2, "result": true }),
+        json!({ "op": "get", "result": 2 }),
+    ];
+    let history = with_all_fields(json!({ "arg": 0, "expect": 0, "update": 0 }), &calls);
+    assert_leads_to(&history, "new=update", Validity::Valid);
+}
+
+#[test]
+fn a_read_may_be_printed_as_java_or_python_does() {
+    for ([nothing, a, b], option) in [
+        (
+            [
+                json!("Optional.empty"),
+                json!("Optional[a]"),
+                json!("Optional[b]"),
+            ],
+            "result=result.Optional",
+        ),
+        (
+            [Value::Null, json!("b'a'"), json!("b'b'")],
+            "result=result.bytes",
+        ),
+    ] {
+        for (last, right) in [(b, Validity::Valid), (a, Validity::Invalid)] {
+            let read = |result| json!({ "op": "get", "result": result });
+            let calls = [read(&nothing), put("a"), put("b"), read(&last)];
+            assert_leads_to(&with_all_fields(json!({}), &calls), option, right);
+        }
+    }
+}
+
+#[test]
+fn a_wrapper_that_is_always_empty_is_no_value() {
+    let read = json!({ "op": "get", "result": { "value": null } });
+    let calls = [read, put("a"), json!({ "op": "delete", "result": true })];
+    expect(&[], &with_all_fields(json!({}), &calls), 0, "valid");
+}
+
+#[test]
+fn push_and_pop_may_be_those_of_a_queue() {
+    let push = |value: u8| json!({ "op": "push", "value": value });
+    for (result, exit, said) in [
+        (2, 0, "stack"),
+        (1, 2, "valid with --model queue"),
+        (3, 1, "stack"),
+    ] {
+        let calls = [push(1), push(2), json!({ "op": "pop", "result": result })];
+        expect(&[], &with_all_fields(json!({}), &calls), exit, said);
+    }
+}
