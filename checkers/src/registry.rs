@@ -21,6 +21,7 @@ mod survey;
 mod tests;
 mod totals;
 mod understand;
+mod unjudged;
 mod versions;
 mod words;
 

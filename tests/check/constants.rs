@@ -3,9 +3,9 @@
 use faultbench_checkers::check::report::Validity;
 use serde_json::{Value, json};
 
-use super::expect;
 use super::layouts::analysed;
 use super::structs::{get, put, with_all_fields};
+use super::{events, expect};
 
 /// The calls, of which those of these functions have one more field.
 fn with_field(calls: &[Value], functions: &[&str], (name, value): (&str, &Value)) -> String {
@@ -126,4 +126,81 @@ fn the_first_write_may_find_the_initial_value() {
         0,
         "valid",
     );
+}
+
+#[test]
+fn a_flag_that_is_always_true_may_only_acknowledge() {
+    for field in ["result", "deleted"] {
+        let history = |count: usize| {
+            let deletes = vec![json!({ "op": "delete", field: true }); count];
+            with_all_fields(json!({}), &[vec![put("a"), get("a")], deletes].concat())
+        };
+        expect(&[], &history(2), 1, "VIOLATION");
+        expect(&[], &history(5), 2, "valid with --map 'void=delete'");
+        assert_is_judged(&history(5));
+    }
+    let delete = (1, "delete", r#"["x",null]"#, r#"["x",true]"#);
+    let put = (0, "put", r#"["x",1]"#, r#"["x",1]"#);
+    assert_is_judged(&events(&[[put].as_slice(), &[delete; 5]].concat()));
+}
+
+#[test]
+fn a_result_that_is_always_false_may_serve_another_function() {
+    let call = |f, result| json!({ "op": f, "value": 7, "result": result });
+    let (add, contains) = (call("add", false), call("contains", true));
+    let lock = |f, result| json!({ "op": f, "result": result });
+    let (acquire, release) = (lock("acquire", true), lock("release", false));
+    for calls in [vec![add, contains], vec![acquire.clone(), release, acquire]] {
+        let history = with_all_fields(json!({}), &calls);
+        expect(&[], &history, 2, "valid with --map 'void=");
+        assert_is_judged(&history);
+    }
+}
+
+#[test]
+fn a_flag_that_varies_is_judged_beside_void_results() {
+    let add = |applied| json!({ "op": "add", "value": 1, "applied": applied, "result": 9 });
+    let calls = [add(true), add(false), json!({ "op": "get", "result": 1 })];
+    expect(
+        &["--map", "void=add"],
+        &with_all_fields(json!({}), &calls),
+        0,
+        "valid",
+    );
+}
+
+#[test]
+fn a_previous_value_that_is_always_empty_is_tried() {
+    let calls = [put("a"), get("a"), put("b"), json!({ "op": "delete" })];
+    assert_is_judged(&with_field(
+        &calls,
+        &["delete"],
+        ("old_value", &Value::Null),
+    ));
+    let reply = json!({ "prev": "" });
+    assert_is_judged(&with_field(
+        &calls,
+        &["put", "get", "delete"],
+        ("reply", &reply),
+    ));
+
+    let history = |previous: &str| {
+        let second = format!(r#"2,"prev":{previous}"#);
+        let write = (0, "write", "1", r#"1,"prev":null"#);
+        events(&[write, (0, "write", "2", &second), (1, "read", "null", "2")])
+    };
+    let judged = ["--map", "result=prev,f:write=get-and-set"];
+    expect(&judged, &history("1"), 0, "valid");
+    for wrong in ["null", "3"] {
+        assert_is_judged(&history(wrong));
+    }
+}
+
+#[test]
+fn a_set_without_lookups_may_always_have_the_new_element() {
+    let calls = [
+        json!({ "op": "add", "value": 7 }),
+        json!({ "op": "read", "result": [7] }),
+    ];
+    assert_is_judged(&with_all_fields(json!({ "added": false }), &calls));
 }

@@ -3,9 +3,9 @@
 use faultbench_checkers::check::report::Validity;
 use serde_json::{Value, json};
 
-use super::expect;
 use super::layouts::analysed;
 use super::structs::{get, put, with_all_fields};
+use super::{events, expect};
 
 /// The history gets the right verdict, or none but this option, which then leads to it.
 #[track_caller]
@@ -223,5 +223,115 @@ fn push_and_pop_may_be_those_of_a_queue() {
     ] {
         let calls = [push(1), push(2), json!({ "op": "pop", "result": result })];
         expect(&[], &with_all_fields(json!({}), &calls), exit, said);
+    }
+}
+
+#[test]
+fn a_word_beside_one_for_absence_may_say_that_the_key_existed() {
+    for (f, first) in [
+        ("delete", put("7")),
+        ("remove", json!({ "op": "add", "value": "7" })),
+    ] {
+        for (second, right) in [
+            ("NOT_FOUND", Validity::Valid),
+            ("DELETED", Validity::Invalid),
+        ] {
+            let removal = |result| match f {
+                "remove" => json!({ "op": f, "value": "7", "result": result }),
+                _ => json!({ "op": f, "result": result }),
+            };
+            let calls = [
+                first.clone(),
+                removal("DELETED"),
+                removal(second),
+                removal("NOT_FOUND"),
+            ];
+            let history = with_all_fields(json!({}), &calls);
+            assert_leads_to(&history, "result:DELETED=ok", right);
+            expect(&["--map", "void=delete,void=remove"], &history, 0, "valid");
+        }
+    }
+}
+
+#[test]
+fn the_words_of_a_write_are_judged_or_withhold_valid() {
+    let history = |words: [&str; 2]| {
+        let write = |word| json!({ "op": "put", "value": "a", "result": word });
+        with_all_fields(json!({}), &[write(words[0]), write(words[1]), get("a")])
+    };
+    let map = ["--map", "result:created=created,result:updated=ok"];
+    expect(
+        &[],
+        &history(["created", "updated"]),
+        254,
+        "result:created=created",
+    );
+    expect(
+        &map,
+        &history(["created", "updated"]),
+        0,
+        "result:created=created",
+    );
+    for wrong in [["created", "created"], ["updated", "updated"]] {
+        expect(&map, &history(wrong), 1, "VIOLATION");
+    }
+    let writes = [
+        (0, "write", "1", r#""updated""#),
+        (0, "write", "2", r#""created""#),
+    ];
+    let history = events(&[&writes[..], &[(1, "read", "null", "2")]].concat());
+    expect(&[], &history, 2, "no checker knows these words");
+    expect(&["--map", "void=write"], &history, 0, "valid");
+}
+
+#[test]
+fn a_key_in_the_value_changes_no_answer() {
+    let created = ["--map", "status=new,new:true=created,new:=ok,new:*=ok"];
+    let calls = [
+        (0, "put", r#"["x",1]"#, r#"["x",1],"new":true"#),
+        (0, "delete", r#"["y",null]"#, r#"["y",null]"#),
+        (0, "put", r#"["x",2]"#, r#"["x",2],"new":false"#),
+    ];
+    expect(&created, &events(&calls), 0, "valid");
+
+    let delete = (0, "delete", r#"["x",null]"#, r#"["x",true]"#);
+    let calls = [(0, "put", r#"["x",1]"#, r#"["x",true]"#), delete, delete];
+    expect(&[], &events(&calls), 0, "valid");
+
+    let calls = [
+        (0, "add", r#"["s",1]"#, r#"["s",1]"#),
+        (0, "contains", r#"["s",1]"#, r#"["s",true]"#),
+    ];
+    expect(&[], &events(&calls), 2, "valid with --independent true");
+}
+
+#[test]
+fn the_unused_value_of_a_delete_is_no_written_one() {
+    let delete = json!({ "op": "delete", "value": "", "found": true });
+    let missed = json!({ "op": "get", "result": "", "found": false });
+    let calls = [put("a"), delete.clone(), delete, missed];
+    expect(&[], &with_all_fields(json!({}), &calls), 1, "VIOLATION");
+}
+
+#[test]
+fn an_update_that_answers_false_was_refused() {
+    for (f, value, [right, wrong]) in [
+        ("incr", json!(1), [json!(1), json!(2)]),
+        ("withdraw", json!(1), [json!(-1), json!(-2)]),
+        ("append", json!("a"), [json!("a"), json!("aa")]),
+    ] {
+        for field in ["result", "applied"] {
+            let history = |read: &Value| {
+                let update = |is_applied| json!({ "op": f, "value": value, field: is_applied });
+                let read = json!({ "op": "get", "result": read });
+                with_all_fields(json!({}), &[update(true), update(false), read])
+            };
+            expect(&[], &history(&right), 0, "valid");
+            assert_leads_to(
+                &history(&wrong),
+                &format!("{f}:false=fail"),
+                Validity::Invalid,
+            );
+        }
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct Extras {
     unused: Unused,
     paths: Vec<String>,
     has_keys: bool,
+    /// The first field such as `prev` that a write has answered with nil, and that function.
+    replaced: Option<(String, String)>,
     /// The extra fields of the event that is being parsed.
     pub current: Vec<(Value, Value)>,
 }
@@ -105,6 +107,16 @@ impl Extras {
         };
         paths.number(&self.current, "", 0, &mut values);
         self.unused.see(event, &values);
+        if self.replaced.is_none()
+            && op.kind == OpType::Ok
+            && lexicon::Usage::of(&op.f) == Some(lexicon::Usage::Writes)
+        {
+            let empty = self.current.iter().filter(|(_, value)| value.is_nil());
+            let name = empty
+                .filter_map(|(name, _)| name.as_name())
+                .find(|name| Role::Old.fits(name));
+            self.replaced = name.map(|name| (name.to_owned(), op.f.to_string()));
+        }
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {
                 continue;
@@ -138,7 +150,13 @@ impl Extras {
     pub fn rivals(&self) -> impl Iterator<Item = Rival> {
         let keys: &[&str] = if self.has_keys { &["key"] } else { &[] };
         let paths = self.paths.iter().enumerate();
-        paths.flat_map(|(number, path)| Reading::offer(path, self.unused.readings(number, keys)))
+        let of_values = paths
+            .flat_map(|(number, path)| Reading::offer(path, self.unused.readings(number, keys)));
+        let replaced = self
+            .replaced
+            .iter()
+            .map(|(name, f)| Rival::of_previous_value(name, f));
+        replaced.chain(of_values)
     }
 }
 

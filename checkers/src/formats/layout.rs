@@ -214,28 +214,29 @@ impl Layout {
             calls,
             clock,
         };
-        guesses.rivals.extend(layout.events.arrangement.rivals());
-        let gaps = layout.gaps()?;
-        let (rivals, ignored) =
-            leftovers::settle(&layout.data(), &layout.calls, &layout.clock, &gaps)?;
+        layout.settle_data(guesses)?;
+        layout.describe(guesses);
+        Ok(layout)
+    }
+
+    /// Accounts for every field and every answer of the calls.
+    fn settle_data(&mut self, guesses: &mut Guesses) -> Settled<()> {
+        guesses.rivals.extend(self.events.arrangement.rivals());
+        let gaps = self.gaps()?;
+        let (rivals, ignored) = leftovers::settle(&self.data(), &self.calls, &self.clock, &gaps)?;
         for column in ignored {
-            layout.roles.give(column, Role::Ignore);
+            self.roles.give(column, Role::Ignore);
         }
         // An unused field may be what answers the other questions.
         guesses.rivals.splice(0..0, rivals);
-        guesses.rivals.extend(layout.data().rivals());
-        guesses
-            .rivals
-            .extend(wrapped::rivals(&layout.data(), &layout.calls));
-        (guesses.rivals).extend(two_words::rivals(&layout.data(), &layout.calls));
-        layout.zeros = Zeros::infer(&layout.data(), &layout.calls, guesses);
-        layout.impossible = Impossible::find(
-            &layout.data(),
-            (&layout.calls, &layout.clock),
-            &mut guesses.rivals,
-        );
-        layout.describe(guesses);
-        Ok(layout)
+        guesses.rivals.extend(self.data().rivals());
+        for find in [wrapped::rivals, two_words::rivals] {
+            guesses.rivals.extend(find(&self.data(), &self.calls));
+        }
+        self.zeros = Zeros::infer(&self.data(), &self.calls, guesses);
+        let calls = (&self.calls, &self.clock);
+        self.impossible = Impossible::find(&self.data(), calls, &mut guesses.rivals);
+        Ok(())
     }
 
     fn describe(&self, guesses: &mut Guesses) {

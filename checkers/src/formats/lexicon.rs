@@ -19,7 +19,7 @@ pub(super) use answer::Answer;
 pub(crate) use clients::process;
 pub(super) use clients::{is_client, numbered};
 pub(crate) use functions::{Usage, is_removal};
-pub(super) use functions::{is_answering_write, may_count, names_removal};
+pub(super) use functions::{is_addition, is_answering_write, may_count, names_removal};
 
 /// Normalizes a name by lowercasing it and removing word separators.
 pub(crate) fn plain(name: &str) -> SmolStr {

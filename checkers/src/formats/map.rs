@@ -113,6 +113,15 @@ pub(crate) fn result_in(op: &Op) -> &Value {
     result_of(&op.value, op.key.is_none() && op.f != "txn")
 }
 
+pub(crate) fn result_in_mut(op: &mut Op) -> &mut Value {
+    let is_keyed = op.key.is_none() && op.f != "txn";
+    let is_pair = matches!(&op.value, Value::List(pair) if pair.len() == 2);
+    match (&mut op.value, is_keyed && is_pair) {
+        (Value::List(pair), true) => &mut pair[1],
+        (value, _) => value,
+    }
+}
+
 /// How a `result:` entry spells a result.
 pub(crate) fn entry_for(result: &Value) -> Cow<'_, str> {
     match result {
@@ -299,6 +308,7 @@ impl Map {
         self.is_whole
             || self.fields.iter().any(|(role, _)| *role != Role::Ignore)
             || words.any(|it| !PARTS.contains(&it.field.as_str()) && !is_of_write(it))
+            || self.words.iter().any(|entry| entry.meaning == CREATED)
             || !self.records.is_empty()
     }
 
@@ -414,16 +424,24 @@ impl Map {
         })
     }
 
+    /// Removes the true or false of an update whose results are void.
+    pub(super) fn drop_void_flag(&self, op: &mut Op) {
+        if op.kind == OpType::Ok
+            && self.is_void(&op.f)
+            && Usage::of(&op.f) == Some(Usage::Updates)
+            && let flag @ Value::Bool(_) = result_in_mut(op)
+        {
+            *flag = Value::Nil;
+        }
+    }
+
     /// Turns the results 1 and 0 into true and false, as the `flag=` entries say. No other count is
     /// possible.
     pub(super) fn read_flag(&self, op: &mut Op) {
         if op.kind != OpType::Ok || !self.answers_flag(&op.f) {
             return;
         }
-        let result = match &mut op.value {
-            Value::List(pair) if pair.len() == 2 && op.key.is_none() => &mut pair[1],
-            result => result,
-        };
+        let result = result_in_mut(op);
         match (count(result), &result) {
             (Some(count @ 0..=1), _) => *result = Value::Bool(count == 1),
             (Some(_), _) | (_, Value::Float(_) | Value::BigNumber(_)) => {
@@ -446,12 +464,7 @@ impl Map {
         };
         let reads = Usage::of(&op.f) == Some(Usage::Reads);
         if op.kind == OpType::Ok || reads {
-            match &mut op.value {
-                Value::List(pair) if pair.len() == 2 && op.key.is_none() && op.f != "txn" => {
-                    pair[1] = Value::Nil
-                }
-                value => *value = Value::Nil,
-            }
+            *result_in_mut(op) = Value::Nil;
         }
         op.kind = match meaning {
             Meaning::Ok => OpType::Ok,

@@ -2,7 +2,7 @@
 
 use crate::formats::Map;
 use crate::formats::lexicon::{Meaning, Usage};
-use crate::formats::map::word_of;
+use crate::formats::map::{result_in, result_in_mut, word_of};
 use crate::{Op, OpType, Value};
 
 /// Rules for rewriting completions.
@@ -88,14 +88,14 @@ pub(super) fn is_absence(op: &Op) -> Option<std::borrow::Cow<'_, str>> {
 
 impl Answers {
     fn of_boolean(&self, op: &Op) -> Option<OpType> {
-        let Value::Bool(is_so) = op.value else {
+        let Value::Bool(is_so) = *result_in(op) else {
             return None;
         };
         match (op.kind, is_so, Usage::of(&op.f)?) {
             (OpType::Ok, true, Usage::Writes | Usage::Updates) if self.has_acknowledgments => {
                 (!self.flags.answers_flag(&op.f)).then_some(OpType::Ok)
             }
-            (OpType::Ok, false, Usage::Writes) => {
+            (OpType::Ok, false, Usage::Writes | Usage::Updates) => {
                 let refusal = self.refusals.iter().find(|(f, _)| *f == op.f);
                 refusal.map(|(_, outcome)| *outcome)
             }
@@ -124,7 +124,8 @@ impl Answers {
             let word = word_of(op.error.as_ref().unwrap_or(&Value::Nil));
             Map::of_word("error", &word, Meaning::Absent.name()).reinterpret(op);
         } else if let Some(kind) = self.of_boolean(op) {
-            (op.kind, op.value) = (kind, Value::Nil);
+            op.kind = kind;
+            *result_in_mut(op) = Value::Nil;
         } else if let Some(map) = &self.results {
             map.reinterpret(op);
         }

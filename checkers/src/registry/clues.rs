@@ -2,6 +2,7 @@
 //! "failed". Only the whole history can tell, because a client may write any word as a value.
 
 mod absent;
+mod flags;
 
 use std::collections::BTreeSet;
 
@@ -11,11 +12,12 @@ use super::claims::Judged;
 use super::errors::Errors;
 use super::understand::Understood;
 use crate::formats::hints::{ErrorText, may_be_error};
-use crate::formats::lexicon::{Meaning, Usage, plain};
+use crate::formats::lexicon::{Meaning, Usage, is_removal, plain};
 use crate::formats::map::{result_of, word_of};
 use crate::formats::{Map, Rival, swaps};
 use crate::{Op, OpType, Value};
 pub(super) use absent::may_find_nothing;
+use flags::Flags;
 
 /// The innermost last item: the value in `[key value]`, or the new one in `[key [old new]]`.
 pub(super) fn payload(mut value: &Value) -> &Value {
@@ -70,8 +72,7 @@ pub(super) struct Clues {
     /// The writing functions that answered false, and whether any answered true.
     refusing_writes: BTreeSet<String>,
     has_acknowledgments: bool,
-    /// The updates that answered false.
-    declining_updates: BTreeSet<String>,
+    flags: Flags,
     absence: Option<String>,
     errors: Errors,
     has_read_nil: bool,
@@ -116,7 +117,12 @@ impl Clues {
 
     #[inline(never)]
     fn value(&mut self, op: &Op, value: &Value) {
+        if let (OpType::Ok, Value::Bool(is_so)) = (op.kind, value) {
+            self.flags.see(&op.f, *is_so);
+        }
         match value {
+            // A struct has this in place of the value that a removal does not send.
+            Value::Str(text) if text.is_empty() && is_removal(&op.f) => {}
             // The survey passes the steps of a transaction one by one.
             _ if op.f == "txn" => {}
             Value::Nil => {
@@ -130,11 +136,6 @@ impl Clues {
             Value::Bool(false) if is_read(&op.f) => self.word(op, value),
             Value::Bool(false) if Usage::of(&op.f) == Some(Usage::Swaps) => {
                 self.has_refused_swap |= matches!(result_of(&op.value, true), Value::Bool(_));
-            }
-            Value::Bool(false)
-                if op.kind == OpType::Ok && Usage::of(&op.f) == Some(Usage::Updates) =>
-            {
-                self.declining_updates.insert(op.f.to_string());
             }
             Value::Map(_) if op.kind == OpType::Invoke && swaps::has_object(op) => {
                 if let Some([_, new]) = swaps::arguments(value) {
@@ -290,11 +291,8 @@ impl Clues {
                             'result:false=ok' to override";
         understood.words.answers.has_acknowledgments = self.has_acknowledgments;
         understood.words.answers.flags.clone_from(map);
-        for f in self
-            .declining_updates
-            .iter()
-            .filter(|_| self.has_acknowledgments)
-        {
+        (understood.alternatives).extend(self.flags.as_void(map));
+        for f in (self.flags.declining_updates()).filter(|_| self.has_acknowledgments) {
             if map.has_applied_flag() {
                 understood.words.answers.flags.add(&Map::of_flag(f));
             } else if !map.answers_flag(f) && !map.is_void(f) {
@@ -305,23 +303,37 @@ impl Clues {
                     .push(Alternative::stricter(question, this, other));
             }
         }
-        for f in &self.refusing_writes {
+        // From a removal or a set, false is an answer. Other updates are refused, as writes are.
+        let (model, words) = (understood.model, &understood.words);
+        let is_refusal = |f: &&str| {
+            let ours = words.function(f);
+            model.ignores_answers(ours)
+                && !is_removal(ours)
+                && !matches!(model.judged, Judged::Sets | Judged::GrowingSets)
+        };
+        let writes = self.refusing_writes.iter().map(String::as_str);
+        let refusing =
+            Vec::from_iter(writes.chain(self.flags.declining_updates().filter(is_refusal)));
+        for f in refusing.iter().copied() {
             let outcome = match map.if_false(f) {
                 Some(Meaning::Ok) => OpType::Ok,
                 Some(Meaning::Fail) => OpType::Fail,
                 Some(_) => OpType::Info,
                 // A full queue says false. From a store, false may also hide a timeout.
-                None if ["enqueue", "offer", "push"].contains(&&**f) => OpType::Fail,
+                None if ["enqueue", "offer", "push"].contains(&f) => OpType::Fail,
                 None => {
                     let rival = Rival::of_false(f, [Meaning::Info, Meaning::Fail]);
                     understood.alternatives.push(rival.into());
                     OpType::Info
                 }
             };
-            understood.words.answers.refusals.push((f.clone(), outcome));
+            understood
+                .words
+                .answers
+                .refusals
+                .push((f.to_owned(), outcome));
         }
-        let mut writes = self.refusing_writes.iter();
-        let is_guessed = writes.any(|f| map.if_false(f).is_none());
+        let is_guessed = refusing.iter().any(|f| map.if_false(f).is_none());
         understood.notes.extend(is_guessed.then(|| NOTE.to_owned()));
     }
 

@@ -12,7 +12,6 @@ use rustc_hash::FxBuildHasher;
 use super::alternative::{Alternative, Choice};
 use super::claims::Judged;
 use super::clues::payload;
-use super::models::ModelKind;
 use super::understand::Understood;
 use crate::formats::Map;
 use crate::formats::lexicon::{self, Meaning, Usage, is_removal};
@@ -173,7 +172,7 @@ impl Echoes {
         let is_open = |habit: &&Habit| !map.is_void(&habit.f) && !map.answers_current(&habit.f);
         let is_ignored = |habit: &&Habit| {
             let ours = understood.words.function(&habit.f);
-            ignores_answers(understood.model, ours) && !understood.has_ends_alone
+            understood.model.ignores_answers(ours) && !understood.has_ends_alone
         };
         self.habits
             .iter()
@@ -256,7 +255,7 @@ impl Habit {
         self.others += usize::from(!is_count);
     }
 
-    /// The milder and the stricter reading in which its counts are flags. `this` is the present one.
+    /// The milder and the stricter reading in which its counts are flags. `this` is the one in use.
     fn as_flags(&self, this: Choice) -> [Alternative; 2] {
         let f = &self.f;
         let question = format!("whether the results 1 and 0 of `{f}` mean true and false");
@@ -292,18 +291,4 @@ impl Habit {
             .extend(self.first.is_some().then_some(milder));
         understood.alternatives.push(stricter);
     }
-}
-
-/// Whether the model's checker reads at most a flag from the answers of this function.
-fn ignores_answers(model: &ModelKind, f: &str) -> bool {
-    let is_plain = matches!(
-        model.judged,
-        Judged::Registers | Judged::Counters | Judged::Sets | Judged::GrowingSets | Judged::Bank
-    ) || ["kv", "counter-bounds", "stack"].contains(&model.name)
-        || model.name.ends_with("queue");
-    is_plain
-        && matches!(
-            Usage::of(f),
-            Some(Usage::Writes | Usage::Updates | Usage::Swaps)
-        )
 }

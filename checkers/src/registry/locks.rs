@@ -98,7 +98,8 @@ impl Locks {
 /// Whether some process acquires twice without a release in between.
 fn has_double_acquire(ops: &[Op]) -> bool {
     let mut holders = HashSet::new();
-    let mut succeeded = ops.iter().filter(|op| op.kind == OpType::Ok);
+    let is_granted = |op: &&Op| op.kind == OpType::Ok && op.value != Value::Bool(false);
+    let mut succeeded = ops.iter().filter(is_granted);
     succeeded.any(|op| match op.f.as_ref() {
         "acquire" => !holders.insert((&op.process, op.key.as_ref().map(ToString::to_string))),
         _ => {

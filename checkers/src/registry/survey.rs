@@ -17,7 +17,7 @@ use super::echoes::Echoes;
 use super::models::{ModelKind, model_named};
 use super::order::Order;
 use super::understand::{Asked, Understood, understand};
-use super::{errors, replaced, words};
+use super::{errors, replaced, unjudged, words};
 use crate::formats::Map;
 use crate::formats::lexicon::Usage;
 use crate::formats::unused::names_key;
@@ -305,7 +305,8 @@ impl Survey {
 
     /// Why the history cannot be called valid in this reading, although no checker objects.
     pub fn doubt(&self, understood: &Understood, map: &Map) -> Option<String> {
-        self.echoes.doubt(understood, map)
+        let of_echoes = self.echoes.doubt(understood, map);
+        of_echoes.or_else(|| unjudged::doubt(&self.sample, understood, map))
     }
 }
 

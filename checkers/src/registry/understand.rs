@@ -163,8 +163,8 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let (init, note) = held.unzip();
     of_counters.extend(init.as_ref().and_then(|it| totals::from_zero(it, &ours)));
     notes.extend(note);
-    let is_keyed_open =
-        asked.independent.or(hint).or(named).is_none() && model.has_keys() && are_pairs(&ours);
+    let may_have_keys = (model.has_keys() || model.judged == Judged::Sets) && are_pairs(&ours);
+    let is_keyed_open = asked.independent.or(hint).or(named).is_none() && may_have_keys;
     let is_text_open = !is_asked && texts == QuotedNumbers::Some;
     let pairs = is_keyed_open.then_some(is_keyed);
     let mut alternatives = alternatives(pairs, is_text_open, (model, choice.other));

@@ -1,6 +1,6 @@
 //! Finds what a write says about the earlier state of its key, such as HTTP's 201 for a new one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::calls::{Call, Calls};
 use super::guesses::Guesses;
@@ -52,45 +52,43 @@ pub(super) fn find(
     }
 }
 
-/// The readings in which a field that is always null is the value that a write has replaced. Only
-/// the answers of that function may have it. In a field that reads use, null is no result.
+/// The readings in which a field that is always empty is the value that a write or a removal has
+/// replaced. Only the answers of that function may have it, unless it is an answer with that name.
 pub(super) fn as_previous_values((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Rival> {
     let is_open = |at: Col| {
         let column = &table.columns[at];
-        column.filled == 0
+        column.words.iter().all(|value| value.as_name() == Some(""))
             && !column.has_parts
             && table.lineage(at).all(|at| roles.of(at).is_none())
             && unused::may_be_blank_result(&column.path)
             && !table.map.ignores(&column.path)
     };
     let are_open = Vec::from_iter((0..table.columns.len()).map(is_open));
-    // The function whose answers have each field, until any other record has it too.
-    let mut owners = BTreeMap::<Col, Option<u32>>::new();
+    // The functions whose answers have each field. `None` stands for an invocation.
+    let mut holders = BTreeMap::<Col, BTreeSet<Option<u32>>>::new();
     for call in calls.all.iter().filter(|_| are_open.contains(&true)) {
         for row in call.rows() {
-            let owner = (call.answered() == Some(row)).then_some(call.f);
+            let holder = (call.answered() == Some(row)).then_some(call.f);
             for (at, _) in table.cells(row).filter(|(at, _)| are_open[*at]) {
-                let known = owners.entry(at).or_insert(owner);
-                known.take_if(|f| Some(*f) != owner);
+                holders.entry(at).or_default().insert(holder);
             }
         }
     }
-    let rival = |(at, owner): (Col, Option<u32>)| {
-        let (path, function) = (
-            &table.columns[at].path,
-            &calls.functions.all[owner? as usize],
-        );
-        let mut previous = Map::of_field(Role::Result, path);
-        previous.add(&Map::of_word("f", &function.name, "get-and-set"));
-        (function.usage == Usage::Writes && !table.map.is_void(&function.name)).then(|| Rival {
-            question: format!(
-                "whether `{path}` is the value that `{}` replaced",
-                function.name
-            ),
-            this: Map::of_field(Role::Ignore, path),
-            other: previous,
-            is_stricter: true,
-        })
-    };
-    owners.into_iter().filter_map(rival).collect()
+    let mut rivals = Vec::new();
+    for (at, holders) in holders {
+        let (column, path) = (&table.columns[at], &table.columns[at].path);
+        let is_named = Role::Old.fits(&column.name)
+            && (column.parent).is_some_and(|above| Role::Result.fits(&table.columns[above].name));
+        let functions = holders
+            .iter()
+            .flatten()
+            .map(|f| &calls.functions.all[*f as usize]);
+        let replacing =
+            functions.filter(|function| function.usage == Usage::Writes || function.removes());
+        let is_only_theirs = replacing.clone().count() == holders.len();
+        let open = replacing
+            .filter(|function| (is_named || is_only_theirs) && !table.map.is_void(&function.name));
+        rivals.extend(open.map(|function| Rival::of_previous_value(path, &function.name)));
+    }
+    rivals
 }

@@ -259,7 +259,10 @@ impl Data<'_> {
             return Ok(Value::Nil);
         };
         let flag = self.flag(call);
-        let is_shared = self.roles.are_events
+        // A write that replaced nothing answers null, while its `value` still has the argument.
+        let has_own_field = lexicon::is_answering_write(&function.name)
+            && (habits.has_result_field || !self.lacks(Some(row), &[Role::Result]));
+        let is_shared = self.roles.are_events && !has_own_field
             || function.usage == Usage::Reads && !self.roles.value_is_argument();
         let mut result = self.field(row, Role::Result)?;
         if is_shared
@@ -309,7 +312,8 @@ impl Data<'_> {
                 Ok(result.into_owned())
             }
             (Usage::Asks | Usage::Tries, ..) if function.name != "txn" => Ok(Value::Nil),
-            _ if habits.tells_absence && argument.is_nil() => Ok(Value::Bool(true)),
+            (.., Some(_)) if self.table.map.is_void(&function.name) => Ok(argument.clone()),
+            _ if habits.tells_absence => Ok(Value::Bool(true)),
             _ => Ok(argument.clone()),
         }
     }
@@ -320,7 +324,9 @@ impl Data<'_> {
             &self.functions[call.f as usize],
             &self.habits[call.f as usize],
         );
-        let replaces = ["put", "set", "write"].contains(&&*function.name) && !habits.has_results;
+        let is_result = habits.existed.and_then(|at| self.roles.of(at)) == Some(Role::Result);
+        let replaces = ["put", "set", "write"].contains(&&*function.name)
+            && (is_result || !habits.has_results);
         let is_judged = call.outcome == Meaning::Ok
             && (replaces || function.adds())
             && !self.roles.has(Role::Version)
@@ -438,14 +444,17 @@ impl Data<'_> {
         let found = format!("a `{f}` that returned {result} in `{path}`");
         let void = Map::of_void(f);
         let is_object = matches!(result, Value::Map(_));
+        let replaced = Map::of_word("f", f, "get-and-set");
         let previous = match function.usage {
-            Usage::Writes => vec![Map::of_word("f", f, "get-and-set")],
+            Usage::Writes if is_object => self.found_in_part(&replaced, row, column),
+            Usage::Writes => vec![replaced],
             _ if !is_object || swaps::found_in(result).is_some() => vec![Map::of_current(f)],
-            _ => self.current_in_part(f, row, column),
+            _ => self.found_in_part(&Map::of_current(f), row, column),
         };
-        let meanings = ["ok", "no", "fail", "info"].into_iter();
-        let meanings = meanings.filter(|word| *word != "no" || function.usage == Usage::Swaps);
-        let words = meanings.map(|meaning| Map::of_word(path, &word_of(result), meaning));
+        let own = if function.usage == Usage::Swaps { "no" } else { CREATED };
+        let words = ["ok", own, "fail", "info"]
+            .into_iter()
+            .map(|meaning| Map::of_word(path, &word_of(result), meaning));
         let status = (!is_object).then(|| Map::of_field(Role::Status, path));
         let mut parts = parts::of(self.table, row, column);
         parts.push(Part {
@@ -472,12 +481,13 @@ impl Data<'_> {
     }
 
     /// The maps by which one member of the object in `column` is the value that a call found.
-    fn current_in_part(&self, f: &str, row: Row, column: Col) -> Vec<Map> {
+    /// `answering` is the entry by which its function answers that value.
+    fn found_in_part(&self, answering: &Map, row: Row, column: Col) -> Vec<Map> {
         let is_part = |at: &Col| self.table.lineage(*at).skip(1).any(|above| above == column);
         let parts = self.table.cells(row).map(|(at, _)| at).filter(is_part);
         let as_current = |at: Col| {
             let mut map = Map::of_field(Role::Result, &self.table.columns[at].path);
-            map.add(&Map::of_current(f));
+            map.add(answering);
             map
         };
         parts.map(as_current).collect()

@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 
 use super::calls::Calls;
-use super::functions::{Function, has_lookups};
+use super::functions::Function;
 use super::guesses::Guesses;
 use super::habits::Habits;
 use super::outcomes::has_data;
@@ -63,10 +63,6 @@ pub(super) fn assign(
                 file.of_update((function, habits), &Vec::from_iter(flags), guesses)
             }
         };
-        let is_always_false = habits.has_result_field && !habits.has_other_than_false;
-        if function.usage == Usage::Updates && flag.is_none() && is_always_false {
-            guesses.rivals.extend(file.as_unused(function, roles));
-        }
         habits.flag = flag.map(|flag| flag.column);
     }
 }
@@ -184,21 +180,6 @@ impl File<'_> {
         Some(shared)
     }
 
-    /// The reading in which a result that is always false is unused, since a status has the answer.
-    fn as_unused(&self, function: &Function, roles: &Roles) -> Option<Rival> {
-        let (f, map) = (&*function.name, &self.table.map);
-        let mut statuses = roles.all(Role::Status).iter();
-        let has_flag = statuses.any(|at| lexicon::flag(&self.table.columns[*at].name).is_some());
-        (has_flag && has_lookups(self.functions) && !map.is_void(f) && !map.answers_flag(f)).then(
-            || Rival {
-                question: format!("whether `{f}` uses its result, which is always false"),
-                this: Map::of_flag(f),
-                other: Map::of_void(f),
-                is_stricter: false,
-            },
-        )
-    }
-
     /// The flag by which a write says that its key existed. One that never varies may say nothing.
     fn of_presence<'f>(
         &self,
@@ -244,7 +225,12 @@ impl File<'_> {
         let is_certain = |flag: &&Flag| {
             flag.first_true.is_some() || function.removes() && self.is_only_of(flag, Usage::Updates)
         };
-        if let Some(flag) = flags.iter().copied().find(is_certain) {
+        let may_be_void = |flag: &&Flag| flag.first_true.is_none() || !flag.is_ever_false;
+        let mut used = flags
+            .iter()
+            .copied()
+            .filter(|flag| !(map.is_void(f) && may_be_void(flag)));
+        if let Some(flag) = used.find(is_certain) {
             return Some(flag);
         }
         if habits.has_results || habits.tells_absence || map.is_void(f) {
@@ -256,7 +242,9 @@ impl File<'_> {
         let is_usual = function.may_change_nothing(self.functions);
         let is_possible = |flag: &&&Flag| {
             let names_swap = lexicon::plain(self.path(flag)).contains("swap");
-            !names_swap && (is_usual || self.having(flag).count() == 1)
+            let has_no_other_use =
+                function.adds() && flag.role == Role::Applied && !self.is_ever_true(flag);
+            !names_swap && (is_usual || has_no_other_use || self.having(flag).count() == 1)
         };
         let flag = flags.iter().find(is_possible)?;
         let rival = Rival {

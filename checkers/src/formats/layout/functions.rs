@@ -10,7 +10,9 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::fields::is_transaction;
-use crate::formats::lexicon::{Meaning, Role, Usage, is_answering_write, is_removal, is_zero};
+use crate::formats::lexicon::{
+    Meaning, Role, Usage, is_addition, is_answering_write, is_removal, is_zero,
+};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::names::interned;
 use crate::history::Value;
@@ -32,14 +34,15 @@ impl Function {
         is_removal(&self.name)
     }
 
-    /// Whether it may add an element to a set.
     pub fn adds(&self) -> bool {
-        matches!(&*self.name, "add" | "insert")
+        is_addition(&self.name)
     }
 
-    /// Whether it is a removal or an update of a set, which usually says if it has changed anything.
+    /// Whether it is a removal or a set's `add`. These usually say if they have changed anything.
     pub fn may_change_nothing(&self, all: &[Function]) -> bool {
-        self.removes() || self.usage == Usage::Updates && has_lookups(all)
+        let is_of_set =
+            |function: &Function| function.usage == Usage::Asks || function.name == "remove";
+        self.removes() || self.adds() && all.iter().any(is_of_set)
     }
 
     /// Renames a command that answers a number, if Redis and memcached define that to be the new
@@ -59,11 +62,6 @@ impl Function {
         guesses.rivals.push(Rival::of_previous_total(&f, subtracts));
         self.renamed = Some(f);
     }
-}
-
-/// Whether the file tests a set that answers lookups.
-pub(super) fn has_lookups(all: &[Function]) -> bool {
-    all.iter().any(|function| function.usage == Usage::Asks)
 }
 
 #[derive(Debug, Default)]

@@ -18,7 +18,6 @@ pub(super) struct Habits {
     pub has_result_field: bool,
     /// Whether any result is neither zero nor an empty string.
     pub has_results: bool,
-    pub has_other_than_false: bool,
     /// Whether any result is neither zero nor 1.
     pub has_other_than_counts: bool,
     /// How many results are a number other than zero, and how many of these equal their amount.
@@ -45,7 +44,6 @@ impl Habits {
     /// `left_out` stands for an amount that the call lacks.
     fn see_result(&mut self, result: &Value, argument: Option<&Value>, left_out: i64) {
         self.has_result_field = true;
-        self.has_other_than_false |= *result != Value::Bool(false);
         self.has_results |= !is_zero(result);
         self.has_other_than_counts |= !is_zero(result) && *result != Value::Int(1);
         if !is_zero(result) && !matches!(result, Value::Bool(_)) {

@@ -129,14 +129,7 @@ pub(super) fn settle(
             return Err(refusal((data, calls), (at, spread), &keys, &readings));
         }
         rivals.extend(may_hold_data.then(|| as_role(&column.path, Role::Result, "the result")));
-        if !is_incidental && spread.set_in_swaps > 0 && spread.set_elsewhere == 0 {
-            let vacant = [Role::Old, Role::New]
-                .into_iter()
-                .filter(|role| !roles.has(*role));
-            rivals.extend(
-                vacant.map(|role| as_role(&column.path, role, "an argument of a compare-and-set")),
-            );
-        }
+        rivals.extend(as_arguments(roles, &column.path, spread).filter(|_| !is_incidental));
         rivals.extend(Reading::offer(&column.path, readings));
     }
     rivals.extend(as_keys(data, calls, clock, &keys));
@@ -382,6 +375,15 @@ fn holds_written_values(data: &Data, calls: &Calls, at: Col) -> bool {
     let written = FxHashSet::from_iter(arguments.map(|argument| argument.identity()));
     of_usage(Usage::Writes).all(|call| filled(call).is_none())
         && (of_usage(Usage::Reads).filter_map(filled)).any(|value| written.contains(&value))
+}
+
+/// The readings in which a field that only compare-and-sets fill is their old or their new value.
+fn as_arguments(roles: &Roles, path: &str, spread: &Spread) -> impl Iterator<Item = Rival> {
+    let is_of_swaps = spread.set_in_swaps > 0 && spread.set_elsewhere == 0;
+    let vacant = [Role::Old, Role::New]
+        .into_iter()
+        .filter(move |role| is_of_swaps && !roles.has(*role));
+    vacant.map(|role| as_role(path, role, "an argument of a compare-and-set"))
 }
 
 fn as_role(path: &str, role: Role, what: &str) -> Rival {

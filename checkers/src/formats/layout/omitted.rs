@@ -8,7 +8,7 @@ use super::calls::{Call, Calls};
 use super::functions::Function;
 use super::guesses::Guesses;
 use super::roles::Roles;
-use super::table::{Col, Table};
+use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
@@ -304,6 +304,17 @@ impl File<'_> {
         }
     }
 
+    /// Whether a call answers no more than an echo, a flag or a status.
+    fn has_usual_answer(&self, call: usize) -> bool {
+        let call = &self.calls.all[call];
+        let cell = |row: Option<Row>, role| self.roles.cell(self.table, row?, role);
+        cell(call.answered(), Role::Result).is_none_or(|result| {
+            Some(result) == cell(call.asked(), Role::Value)
+                || matches!(result, Value::Bool(_))
+                || result.as_name().and_then(Meaning::of).is_some()
+        })
+    }
+
     /// Some calls have null where the others have an answer that is no stored value: an echo, a
     /// flag, a status, a total or an object without a result. Such a call may have had no response.
     fn without_usual_answer(&self, function: &Function, own: &[usize]) -> Option<Silence> {
@@ -324,20 +335,6 @@ impl File<'_> {
         let (silent, answered): (Vec<usize>, Vec<usize>) =
             successes.partition(|call| answer(call).is_none());
         let silent = Vec::from_iter(silent.into_iter().filter(|call| !has_status(call)));
-        let is_usual = |call: &usize| {
-            let call = &self.calls.all[*call];
-            let argument = call
-                .asked()
-                .and_then(|row| roles.cell(table, row, Role::Value));
-            let result = call
-                .answered()
-                .and_then(|row| roles.cell(table, row, Role::Result));
-            result.is_none_or(|result| {
-                Some(result) == argument
-                    || matches!(result, Value::Bool(_))
-                    || result.as_name().and_then(Meaning::of).is_some()
-            })
-        };
         // A compare-and-set that answers the value it found may have found nil.
         let shows_found = table.map.answers_current(&function.name);
         let is_open = if function.usage == Usage::Reads {
@@ -358,7 +355,9 @@ impl File<'_> {
             };
             silent.iter().any(is_null) || table.map.meaning(&function.name, "").is_some()
         } else {
-            shows_found || function.name == "txn" || answered.iter().all(is_usual)
+            shows_found
+                || function.name == "txn"
+                || answered.iter().all(|call| self.has_usual_answer(*call))
         };
         // Go leaves out a flag that is false.
         let is_omitted = |at: &Col| {

@@ -142,6 +142,7 @@ impl Clues<'_> {
         });
         let meaning = meaning.filter(|meaning| *meaning != Meaning::Invoke);
         if let Some(meaning) = meaning.filter(|meaning| word != meaning.name())
+            && !self.table.map.tells_creation(&column.path)
             && (role == Some(Role::Status) || meaning != Meaning::Info && !word.is_empty())
         {
             self.guesses.word(&column.path, &word, meaning.name());

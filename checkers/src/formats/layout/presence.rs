@@ -8,6 +8,7 @@ use super::clock::Clock;
 use super::data::Data;
 use super::table::Row;
 use crate::formats::lexicon::{Meaning, Role, Usage};
+use crate::history::Value;
 
 /// The start and the end of a call. One of unknown outcome never ends.
 type Span = (i128, i128);
@@ -38,13 +39,24 @@ pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock
     if data.habits.iter().all(|habits| habits.existed.is_none()) {
         return Vec::new();
     }
+    let pair = |call: &Call| match data.argument(call).ok()? {
+        Value::List(items) if items.len() > 1 => Some(items),
+        _ => None,
+    };
+    let are_keyed = calls.all.iter().all(|call| pair(call).is_some());
     let mut keys = FxHashMap::<String, Key>::default();
     for call in calls
         .all
         .iter()
         .filter(|call| data.usage(call) != Usage::Reads)
     {
-        let key = data.key(call).ok().flatten().unwrap_or_default();
+        let in_value = || Some(pair(call).filter(|_| are_keyed)?.swap_remove(0));
+        let key = data
+            .key(call)
+            .ok()
+            .flatten()
+            .or_else(in_value)
+            .unwrap_or_default();
         let key = keys.entry(key.identity()).or_default();
         let span = span(data, clock, call).unwrap_or((i128::MIN, i128::MAX));
         if !data.functions[call.f as usize].removes() {

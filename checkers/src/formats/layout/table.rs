@@ -376,8 +376,8 @@ impl Table {
     }
 }
 
-/// The object or list in a text such as a response's body, Rust's `Some(4)`, Java's `Optional[4]` or
-/// Python's `b'4'`.
+/// The object or list in a text such as a response's body, Rust's `Some(4)`, Java's `Optional[4]`
+/// or Python's `b'4'`.
 pub(super) fn opened(text: &str) -> Option<Value> {
     let parsed = |text| csv::nested(text, &mut Scratch::default());
     if text.starts_with(['{', '[']) {

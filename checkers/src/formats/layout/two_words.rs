@@ -1,5 +1,5 @@
-//! Finds the updates that answer one of two unknown words, such as `added` and `exists`. Either word
-//! may say that the call has changed nothing.
+//! Finds the updates that answer one of two unknown words, such as `added` and `exists`. Either
+//! word may say that the call has changed nothing, unless a removal has a known one for that.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,29 +39,32 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             seen.extend((seen.len() <= 2).then(|| word_of(&result).into_owned()));
         }
     }
-    let mut rivals = Vec::new();
-    for ((f, column), seen) in words {
-        let Ok([one, other]) = <[String; 2]>::try_from(Vec::from_iter(seen)) else {
-            continue;
-        };
+    let readings = |((f, column), seen): ((usize, Col), BTreeSet<String>)| {
         let (function, path) = (&data.functions[f], &data.table.columns[column].path);
+        let is_success = |word: &str| Map::of_word(path, word, Meaning::Ok.name());
         let meaning = if function.removes() { Meaning::Absent.name() } else { CREATED };
         let reading = |word: &str, opposite: &str| {
             let mut map = Map::of_word(path, word, meaning);
-            map.add(&Map::of_word(path, opposite, Meaning::Ok.name()));
+            map.add(&is_success(opposite));
             map
         };
-        let rival = |word: &str, opposite: &str| Rival {
+        let rival = |word: &str, other: Map, third: Option<Map>| Rival {
             question: format!(
-                "what the result `{word:.60}` of `{}` means (it could also be {})",
+                "what the result `{word:.60}` of `{}` means{}",
                 function.name,
-                reading(opposite, word).option()
+                third.map_or_default(|map| format!(" (it could also be {})", map.option()))
             ),
             this: Map::of_void(&function.name),
-            other: reading(word, opposite),
+            other,
             is_stricter: true,
         };
-        rivals.extend([rival(&one, &other), rival(&other, &one)]);
-    }
-    rivals
+        match Vec::from_iter(seen).as_slice() {
+            [word] if data.habits[f].tells_absence => vec![rival(word, is_success(word), None)],
+            [one, other] => Vec::from([[one, other], [other, one]].map(|[word, opposite]| {
+                rival(word, reading(word, opposite), Some(reading(opposite, word)))
+            })),
+            _ => Vec::new(),
+        }
+    };
+    words.into_iter().flat_map(readings).collect()
 }

@@ -112,9 +112,8 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
             continue;
         }
         let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
-        let total = is_total.then_some(Role::Result);
         let flag = lexicon::truth(value).map(|_| Role::Applied);
-        for role in total.into_iter().chain(flag) {
+        if let Some(role) = is_total.then_some(Role::Result).or(flag) {
             let rival = Rival {
                 question: format!("whether `{path}` is the result of `{f}`"),
                 this: Map::of_void(f),

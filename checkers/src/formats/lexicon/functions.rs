@@ -73,6 +73,11 @@ pub(in crate::formats) fn may_count(f: &str) -> bool {
     parts.split(' ').any(|part| f.contains(part))
 }
 
+/// Whether a function may add an element to a set.
+pub(in crate::formats) fn is_addition(f: &str) -> bool {
+    matches!(f, "add" | "insert")
+}
+
 pub(crate) fn is_removal(f: &str) -> bool {
     lists("delete del remove", f)
 }

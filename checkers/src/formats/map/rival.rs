@@ -52,6 +52,18 @@ impl Rival {
         }
     }
 
+    /// The reading in which a field that is always empty is the value that `f` has replaced.
+    pub(in crate::formats) fn of_previous_value(path: &str, f: &str) -> Rival {
+        let mut other = Map::of_field(Role::Result, path);
+        other.add(&Map::of_word("f", f, "get-and-set"));
+        Rival {
+            question: format!("whether `{path}` is the value that `{f}` replaced"),
+            this: Map::of_field(Role::Ignore, path),
+            other,
+            is_stricter: true,
+        }
+    }
+
     /// The reading in which the number that `f` answers is the total before it, and not after.
     pub(crate) fn of_previous_total(f: &str, subtracts: bool) -> Rival {
         let [this, other] = match subtracts {

@@ -153,6 +153,7 @@ impl OpReader {
             Stage::Events => {
                 let is_read = self.read(op)?;
                 self.map.rename(op);
+                self.map.drop_void_flag(op);
                 is_read
             }
             Stage::Layout(None) => false,

@@ -213,14 +213,30 @@ impl Answers {
             self.filled & !writes == 0
         };
         let creations = (self.of_successes()).filter(|_| role == Role::Applied && is_of_writes);
-        // A flag such as `missing` is true if a removal has not found its key.
-        let is_true = |word: &&Word| lexicon::truth(&word.value) == Some(true);
-        let miss = (self.of_successes().find(is_true))
-            .filter(|_| role == Role::Applied && self.filled & !removals == 0);
         uses.flat_map(|(what, role)| Reading::both_ways(what, role, Map::of_field(role, path)))
-            .chain(creations.map(|word| as_presence(path, &word.value, CREATED)))
-            .chain(miss.map(|word| as_presence(path, &word.value, Meaning::Absent.name())))
+            .chain(creations.map(|word| as_presence(path, (&word.value, CREATED), true)))
+            .chain(
+                self.as_inverse(path, functions)
+                    .filter(|_| role == Role::Applied),
+            )
             .collect()
+    }
+
+    /// The reading in which true says that an update has changed nothing, as `missing` does. The
+    /// usual flag says the opposite, so this cannot withhold `valid`.
+    fn as_inverse(&self, path: &str, functions: &Functions) -> Option<Reading> {
+        let is_only_of = |is_so: fn(&str) -> bool| {
+            self.filled & !functions.those(|_, function| is_so(&function.name)) == 0
+        };
+        let (truth, meaning) = if is_only_of(lexicon::is_removal) {
+            (true, Meaning::Absent.name())
+        } else {
+            is_only_of(lexicon::is_addition).then_some((false, CREATED))?
+        };
+        let word = self
+            .of_successes()
+            .find(|word| lexicon::truth(&word.value) == Some(truth))?;
+        Some(as_presence(path, (&word.value, meaning), false))
     }
 
     fn has_http_codes(&self) -> bool {
@@ -389,7 +405,7 @@ pub(in crate::formats) fn is_sentence(value: &Value) -> bool {
 }
 
 /// Whether a value is a word or a sentence, and not an ID or the name of a node.
-pub(in crate::formats) fn is_words(value: &Value) -> bool {
+pub(crate) fn is_words(value: &Value) -> bool {
     let text = value.as_name().unwrap_or_default();
     let has_digits = text.contains(|c: char| c.is_ascii_digit());
     is_sentence(value) || text.starts_with(char::is_alphabetic) && !has_digits && !names_node(value)
@@ -400,9 +416,8 @@ fn is_refusal(value: &Value) -> bool {
     ErrorText::of(value).lost_answer().is_none()
 }
 
-/// The reading in which this value of a flag says that the key did not exist. A removal's usual
-/// flag says the opposite, so that reading of it cannot withhold `valid`.
-fn as_presence(path: &str, value: &Value, meaning: &str) -> Reading {
+/// The reading in which this value of a flag says that the key did not exist.
+fn as_presence(path: &str, (value, meaning): (&Value, &str), is_stricter: bool) -> Reading {
     let mut map = Map::of_field(Role::Status, path);
     map.add(&Map::of_word(path, &word_of(value), meaning));
     for word in ["", ANY] {
@@ -412,7 +427,7 @@ fn as_presence(path: &str, value: &Value, meaning: &str) -> Reading {
         what: "the flag that says whether the key existed",
         role: Role::Found,
         map,
-        is_stricter: meaning == CREATED,
+        is_stricter,
     }
 }
 

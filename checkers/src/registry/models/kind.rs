@@ -4,6 +4,7 @@ use crate::check::per_key::PerKey;
 use crate::check::{Check, Checker, Foresight, Params, Reads, keys};
 use crate::consistency::{self, Anomaly, Model as Consistency, breaks};
 use crate::formats::Rival;
+use crate::formats::lexicon::Usage;
 use crate::registry::claims::{self, Judged, Procedure};
 use crate::{Op, Value};
 
@@ -70,6 +71,24 @@ impl ModelKind {
             Judged::Registers | Judged::GrowingSets | Judged::Counters
         );
         is_keyed || self.name == "counter-bounds"
+    }
+
+    /// Whether its checker reads at most a flag from the answers of this function.
+    pub(in crate::registry) fn ignores_answers(&self, f: &str) -> bool {
+        let is_plain = matches!(
+            self.judged,
+            Judged::Registers
+                | Judged::Counters
+                | Judged::Sets
+                | Judged::GrowingSets
+                | Judged::Bank
+        ) || ["kv", "counter-bounds", "stack"].contains(&self.name)
+            || self.name.ends_with("queue");
+        is_plain
+            && matches!(
+                Usage::of(f),
+                Some(Usage::Writes | Usage::Updates | Usage::Swaps)
+            )
     }
 
     /// Whether the model's values are always numbers. If so, a pair can only mean `[key value]`.

@@ -1,0 +1,80 @@
+//! Counts the functions' answers of true and false. An update whose flag never varies may only
+//! acknowledge each call, or leave unused a field that serves another function.
+
+use crate::formats::Map;
+use crate::formats::lexicon::Usage;
+use crate::registry::alternative::{Alternative, Choice};
+
+const FUNCTIONS_MAX: usize = 64;
+/// In fewer calls, it is no surprise that none answers false.
+const ACKNOWLEDGMENTS_MIN: usize = 5;
+
+#[derive(Debug)]
+struct Answers {
+    f: String,
+    usage: Option<Usage>,
+    trues: usize,
+    falses: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Flags(Vec<Answers>);
+
+impl Flags {
+    pub fn see(&mut self, f: &str, is_so: bool) {
+        let known = self.0.iter().position(|answers| answers.f == f);
+        let at = known.unwrap_or(self.0.len());
+        if known.is_none() && at < FUNCTIONS_MAX {
+            self.0.push(Answers {
+                f: f.to_owned(),
+                usage: Usage::of(f),
+                trues: 0,
+                falses: 0,
+            });
+        }
+        if let Some(answers) = self.0.get_mut(at) {
+            answers.trues += usize::from(is_so);
+            answers.falses += usize::from(!is_so);
+        }
+    }
+
+    fn of_updates(&self) -> impl Iterator<Item = &Answers> {
+        self.0
+            .iter()
+            .filter(|answers| answers.usage == Some(Usage::Updates))
+    }
+
+    /// The updates that answered false.
+    pub fn declining_updates(&self) -> impl Iterator<Item = &str> {
+        self.of_updates()
+            .filter(|answers| answers.falses > 0)
+            .map(|answers| &*answers.f)
+    }
+
+    /// The readings in which a flag that never varies says nothing.
+    pub fn as_void(&self, map: &Map) -> impl Iterator<Item = Alternative> {
+        let needs_flag = |answers: &Answers| {
+            matches!(
+                answers.usage,
+                Some(Usage::Asks | Usage::Tries | Usage::Swaps)
+            )
+        };
+        let is_shared =
+            self.0.iter().any(needs_flag) && self.of_updates().all(|answers| answers.trues == 0);
+        self.of_updates().filter_map(
+            move |Answers {
+                      f, trues, falses, ..
+                  }| {
+                let is_open = *falses == 0 && *trues >= ACKNOWLEDGMENTS_MIN || is_shared;
+                (is_open && !map.answers_flag(f)).then(|| {
+                    let question = format!(
+                        "whether `{f}` uses its result, which is always {}",
+                        *trues > 0
+                    );
+                    let [this, other] = [Map::of_flag(f), Map::of_void(f)].map(Choice::Map);
+                    Alternative::milder(question, this, other)
+                })
+            },
+        )
+    }
+}
