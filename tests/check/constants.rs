@@ -43,6 +43,7 @@ fn assert_is_judged(history: &str) {
 #[test]
 fn no_field_hides_that_a_removal_always_finds_nothing() {
     let calls = [put("a"), get("a"), json!({ "op": "delete" })];
+    assert_is_judged(&with_field(&calls, &["delete"], ("missing", &json!(true))));
     let holders: [&[&str]; 3] = [&["delete"], &["put", "delete"], &["put", "get", "delete"]];
     for functions in holders {
         for name in ["result", "deleted", "changed", "num_removed", "count", "zq"] {
@@ -67,6 +68,7 @@ fn no_field_hides_that_a_set_always_has_the_new_element() {
             assert_is_judged(&with_field(&calls, &["add"], (name, &value)));
         }
     }
+    assert_is_judged(&with_field(&calls, &["add"], ("was_there", &json!(true))));
 }
 
 #[test]
@@ -112,6 +114,16 @@ fn a_constant_with_another_meaning_changes_no_verdict() {
     ] {
         let history = with_field(&calls, functions, (name, &value));
         expect(&[], &history, 0, "valid");
+    }
+}
+
+#[test]
+fn a_removal_that_tells_absence_by_its_status_needs_no_count() {
+    let delete = |status| json!({ "op": "delete", "status": status });
+    for (second, exit) in [(404, 0), (200, 1)] {
+        let calls = [put("a"), get("a"), delete(200), delete(second), delete(404)];
+        let history = with_all_fields(json!({ "status": 200, "result": 0 }), &calls);
+        expect(&[], &history, exit, "");
     }
 }
 
@@ -189,6 +201,13 @@ fn a_previous_value_that_is_always_empty_is_tried() {
         let write = (0, "write", "1", r#"1,"prev":null"#);
         events(&[write, (0, "write", "2", &second), (1, "read", "null", "2")])
     };
+    let unused = |value| (0, "write", value, value);
+    let calls = [
+        unused(r#"1,"old":null"#),
+        unused(r#"2,"old":null"#),
+        (1, "read", "null", "2"),
+    ];
+    expect(&[], &events(&calls), 0, "valid");
     let judged = ["--map", "result=prev,f:write=get-and-set"];
     expect(&judged, &history("1"), 0, "valid");
     for wrong in ["null", "3"] {

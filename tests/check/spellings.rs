@@ -299,7 +299,7 @@ fn a_key_in_the_value_changes_no_answer() {
     expect(&[], &events(&calls), 0, "valid");
 
     let calls = [
-        (0, "add", r#"["s",1]"#, r#"["s",1]"#),
+        (0, "add", r#"["s",1]"#, r#"["s",1],"changed":true"#),
         (0, "contains", r#"["s",1]"#, r#"["s",true]"#),
     ];
     expect(&[], &events(&calls), 2, "valid with --independent true");

@@ -40,6 +40,8 @@ pub(super) struct Extras {
     has_keys: bool,
     /// The first field such as `prev` that a write has answered with nil, and that function.
     replaced: Option<(String, String)>,
+    /// Whether invocations have such a field too, so that it is an unused argument.
+    has_old_in_requests: bool,
     /// The extra fields of the event that is being parsed.
     pub current: Vec<(Value, Value)>,
 }
@@ -107,16 +109,7 @@ impl Extras {
         };
         paths.number(&self.current, "", 0, &mut values);
         self.unused.see(event, &values);
-        if self.replaced.is_none()
-            && op.kind == OpType::Ok
-            && lexicon::Usage::of(&op.f) == Some(lexicon::Usage::Writes)
-        {
-            let empty = self.current.iter().filter(|(_, value)| value.is_nil());
-            let name = empty
-                .filter_map(|(name, _)| name.as_name())
-                .find(|name| Role::Old.fits(name));
-            self.replaced = name.map(|name| (name.to_owned(), op.f.to_string()));
-        }
+        self.see_nils(op);
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {
                 continue;
@@ -132,6 +125,21 @@ impl Extras {
             }
         }
         None
+    }
+
+    /// Notes a field such as `prev` in which a write may say that it has replaced nothing.
+    fn see_nils(&mut self, op: &Op) {
+        let nils = self.current.iter().filter(|(_, value)| value.is_nil());
+        let Some(name) = nils
+            .filter_map(|(name, _)| name.as_name())
+            .find(|name| Role::Old.fits(name))
+        else {
+            return;
+        };
+        self.has_old_in_requests |= op.kind == OpType::Invoke;
+        if op.kind == OpType::Ok && lexicon::Usage::of(&op.f) == Some(lexicon::Usage::Writes) {
+            (self.replaced).get_or_insert_with(|| (name.to_owned(), op.f.to_string()));
+        }
     }
 
     /// The fields that were ignored although nothing is known about them.
@@ -155,6 +163,7 @@ impl Extras {
         let replaced = self
             .replaced
             .iter()
+            .filter(|_| !self.has_old_in_requests)
             .map(|(name, f)| Rival::of_previous_value(name, f));
         replaced.chain(of_values)
     }

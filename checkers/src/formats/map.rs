@@ -308,7 +308,7 @@ impl Map {
         self.is_whole
             || self.fields.iter().any(|(role, _)| *role != Role::Ignore)
             || words.any(|it| !PARTS.contains(&it.field.as_str()) && !is_of_write(it))
-            || self.words.iter().any(|entry| entry.meaning == CREATED)
+            || self.has_creation()
             || !self.records.is_empty()
     }
 
@@ -324,6 +324,10 @@ impl Map {
         let mut entries = self.words.iter().rev();
         let entry = entries.find(|it| it.field.eq_ignore_ascii_case(field) && it.word == word);
         entry.map(|entry| entry.meaning.as_str())
+    }
+
+    pub(crate) fn has_creation(&self) -> bool {
+        self.words.iter().any(|entry| entry.meaning == CREATED)
     }
 
     /// Whether some word in this field says that a write has created its key.

@@ -18,7 +18,7 @@ use crate::formats::{Rival, swaps};
 use crate::history::events::says_sessions_only;
 use crate::invariants::{dumps, lock_safety};
 use crate::linearizable::expiring::{self, Tolerance};
-use crate::{Op, Value};
+use crate::{Op, OpType, Value};
 
 /// The user's explicit choices. Fields left as `None` are inferred.
 #[derive(Debug, Clone, Copy, Default)]
@@ -281,13 +281,11 @@ fn in_words_of(model: &'static ModelKind, seen: &Sample<'_>) -> Detected {
     }
 }
 
-/// Whether there is at least one pair and every non-nil value is a pair.
+/// Whether there is at least one pair, and every other value is nil or a flag.
 fn are_pairs(ops: &[Op]) -> bool {
-    let mut values = ops
-        .iter()
-        .map(|op| &op.value)
-        .filter(|v| !v.is_nil())
-        .peekable();
+    let is_flag = |op: &Op| op.kind != OpType::Invoke && matches!(op.value, Value::Bool(_));
+    let with_values = ops.iter().filter(|op| !op.value.is_nil() && !is_flag(op));
+    let mut values = with_values.map(|op| &op.value).peekable();
     values.peek().is_some() && values.all(|value| value.as_items().is_some_and(|v| v.len() == 2))
 }
 

@@ -35,6 +35,7 @@ pub(super) fn doubt(ops: &[Op], understood: &Understood, map: &Map) -> Option<St
             .model
             .ignores_answers(understood.words.function(f));
         (is_ignored && !are_known && !map.is_void(f) && !understood.has_ends_alone).then(|| {
+            let [one, other] = [one, other].map(|word| format!("{word:.60}"));
             format!(
                 "`{f}` answers {one:?} or {other:?}, and no checker knows these words; record \
                  true and false in a field of their own, or pass {} if they mean nothing",

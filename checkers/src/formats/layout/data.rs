@@ -261,7 +261,8 @@ impl Data<'_> {
         let flag = self.flag(call);
         // A write that replaced nothing answers null, while its `value` still has the argument.
         let has_own_field = lexicon::is_answering_write(&function.name)
-            && (habits.has_result_field || !self.lacks(Some(row), &[Role::Result]));
+            && (habits.has_result_field
+                || self.table.map.names(Role::Result) && !self.lacks(Some(row), &[Role::Result]));
         let is_shared = self.roles.are_events && !has_own_field
             || function.usage == Usage::Reads && !self.roles.value_is_argument();
         let mut result = self.field(row, Role::Result)?;
@@ -429,6 +430,7 @@ impl Data<'_> {
         let is_count = *result == Value::Int(0)
             && call.outcome == Meaning::Ok
             && habits.flag.is_none()
+            && !habits.tells_absence
             && (matches!(function.usage, Usage::Swaps | Usage::Tries)
                 || function.may_change_nothing(self.functions));
         let is_always_zero = is_zero(result) && !habits.has_results;
@@ -485,11 +487,11 @@ impl Data<'_> {
     fn found_in_part(&self, answering: &Map, row: Row, column: Col) -> Vec<Map> {
         let is_part = |at: &Col| self.table.lineage(*at).skip(1).any(|above| above == column);
         let parts = self.table.cells(row).map(|(at, _)| at).filter(is_part);
-        let as_current = |at: Col| {
+        let as_found = |at: Col| {
             let mut map = Map::of_field(Role::Result, &self.table.columns[at].path);
             map.add(answering);
             map
         };
-        parts.map(as_current).collect()
+        parts.map(as_found).collect()
     }
 }

@@ -222,21 +222,24 @@ impl Answers {
             .collect()
     }
 
-    /// The reading in which true says that an update has changed nothing, as `missing` does. The
-    /// usual flag says the opposite, so this cannot withhold `valid`.
+    /// The reading in which true says that an update has changed nothing, as `missing` does. If the
+    /// flag varies, its usual meaning would already show a violation.
     fn as_inverse(&self, path: &str, functions: &Functions) -> Option<Reading> {
         let is_only_of = |is_so: fn(&str) -> bool| {
             self.filled & !functions.those(|_, function| is_so(&function.name)) == 0
         };
-        let (truth, meaning) = if is_only_of(lexicon::is_removal) {
-            (true, Meaning::Absent.name())
-        } else {
-            is_only_of(lexicon::is_addition).then_some((false, CREATED))?
+        let spelled = |truth: bool| {
+            let mut values = self.of_successes().map(|word| &word.value);
+            values.find(|value| lexicon::truth(value) == Some(truth))
         };
-        let word = self
-            .of_successes()
-            .find(|word| lexicon::truth(&word.value) == Some(truth))?;
-        Some(as_presence(path, (&word.value, meaning), false))
+        let (yes, no) = (spelled(true)?, spelled(false));
+        let entry = if is_only_of(lexicon::is_removal) {
+            (yes, Meaning::Absent.name())
+        } else {
+            is_only_of(lexicon::is_addition)
+                .then_some((no.unwrap_or(&Value::Bool(false)), CREATED))?
+        };
+        Some(as_presence(path, entry, no.is_none()))
     }
 
     fn has_http_codes(&self) -> bool {

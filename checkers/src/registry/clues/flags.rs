@@ -51,30 +51,26 @@ impl Flags {
             .map(|answers| &*answers.f)
     }
 
-    /// The readings in which a flag that never varies says nothing.
-    pub fn as_void(&self, map: &Map) -> impl Iterator<Item = Alternative> {
-        let needs_flag = |answers: &Answers| {
-            matches!(
-                answers.usage,
-                Some(Usage::Asks | Usage::Tries | Usage::Swaps)
-            )
+    /// The readings in which a flag that never varies says nothing, unless the map has named it.
+    pub fn as_void(&self, map: &Map) -> Vec<Alternative> {
+        let needs_flag = |usage| matches!(usage, Usage::Asks | Usage::Tries | Usage::Swaps);
+        let may_be_unused = self
+            .0
+            .iter()
+            .any(|answers| answers.usage.is_some_and(needs_flag))
+            && self.of_updates().all(|answers| answers.trues == 0);
+        let is_open = |answers: &&Answers| {
+            let may_acknowledge = answers.falses == 0 && answers.trues >= ACKNOWLEDGMENTS_MIN;
+            let is_named =
+                map.answers_flag(&answers.f) || map.has_applied_flag() || map.has_creation();
+            (may_be_unused || may_acknowledge) && !is_named
         };
-        let is_shared =
-            self.0.iter().any(needs_flag) && self.of_updates().all(|answers| answers.trues == 0);
-        self.of_updates().filter_map(
-            move |Answers {
-                      f, trues, falses, ..
-                  }| {
-                let is_open = *falses == 0 && *trues >= ACKNOWLEDGMENTS_MIN || is_shared;
-                (is_open && !map.answers_flag(f)).then(|| {
-                    let question = format!(
-                        "whether `{f}` uses its result, which is always {}",
-                        *trues > 0
-                    );
-                    let [this, other] = [Map::of_flag(f), Map::of_void(f)].map(Choice::Map);
-                    Alternative::milder(question, this, other)
-                })
-            },
-        )
+        let reading = |answers: &Answers| {
+            let (f, flag) = (&answers.f, answers.trues > 0);
+            let question = format!("whether `{f}` uses its result, which is always {flag}");
+            let [this, other] = [Map::of_flag(f), Map::of_void(f)].map(Choice::Map);
+            Alternative::milder(question, this, other)
+        };
+        self.of_updates().filter(is_open).map(reading).collect()
     }
 }
