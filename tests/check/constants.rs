@@ -223,3 +223,12 @@ fn a_set_without_lookups_may_always_have_the_new_element() {
     ];
     assert_is_judged(&with_all_fields(json!({ "added": false }), &calls));
 }
+
+#[test]
+fn a_flag_that_is_always_false_is_tried_inside_a_result_too() {
+    let calls = [
+        json!({ "op": "add", "value": 7, "result": { "Ok": { "added": false } } }),
+        json!({ "op": "read", "result": { "Ok": [7] } }),
+    ];
+    assert_is_judged(&with_all_fields(json!({}), &calls));
+}

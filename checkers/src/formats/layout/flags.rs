@@ -24,6 +24,7 @@ struct Flag {
     first_true: Option<usize>,
     is_ever_false: bool,
     is_false_beside_data: bool,
+    is_in_result: bool,
 }
 
 struct File<'a> {
@@ -78,12 +79,14 @@ fn seen((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Vec<Flag>> {
                 let Some(truth) = table.cell(row, column).and_then(lexicon::truth) else {
                     continue;
                 };
-                let flag = seen.entry((call.f, column)).or_insert(Flag {
+                let flag = seen.entry((call.f, column)).or_insert_with(|| Flag {
                     column,
                     role,
                     first_true: None,
                     is_ever_false: false,
                     is_false_beside_data: false,
+                    is_in_result: (table.lineage(column))
+                        .any(|at| roles.of(at) == Some(Role::Result)),
                 });
                 flag.first_true = flag.first_true.or(truth.then_some(number));
                 flag.is_ever_false |= !truth;
@@ -233,7 +236,9 @@ impl File<'_> {
         if let Some(flag) = used.find(is_certain) {
             return Some(flag);
         }
-        if habits.has_results || habits.tells_absence || map.is_void(f) {
+        // A result such as `{"added": false}` is no other answer than its flag.
+        let has_other_answer = habits.has_results && !flags.iter().any(|flag| flag.is_in_result);
+        if has_other_answer || habits.tells_absence || map.is_void(f) {
             return None;
         }
         if map.answers_flag(f) {
