@@ -153,7 +153,9 @@ fn a_flag_that_is_always_true_may_only_acknowledge() {
     }
     let delete = (1, "delete", r#"["x",null]"#, r#"["x",true]"#);
     let put = (0, "put", r#"["x",1]"#, r#"["x",1]"#);
-    assert_is_judged(&events(&[[put].as_slice(), &[delete; 5]].concat()));
+    let history = events(&[[put].as_slice(), &[delete; 5]].concat());
+    expect(&[], &history, 2, "valid with --map 'void=delete'");
+    assert_is_judged(&history);
 }
 
 #[test]

@@ -71,6 +71,7 @@ pub fn open_mapped(
         is_direct: matches!(stage, Stage::Events)
             && map.words.is_empty()
             && map.flags.is_empty()
+            && map.void.is_empty()
             && map.finals.is_none()
             && !map.needs_all_events(),
         stage,
