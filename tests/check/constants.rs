@@ -24,14 +24,11 @@ fn entries(text: &str) -> String {
     Vec::from_iter(options.filter_map(|rest| rest.split('\'').next())).join(",")
 }
 
-/// The history is a violation, or it is undecided and names an option for each verdict.
+/// The history is undecided, and names an option for each verdict.
 #[track_caller]
-fn assert_is_judged(history: &str) {
+fn assert_is_undecided(history: &str) {
     let verdict = |map: &str| analysed(history, None, map).map(|found| found.report.validity);
-    let reason = match verdict("") {
-        Ok(found) => return assert_eq!(found, Validity::Invalid, "{history}"),
-        Err(reason) => reason,
-    };
+    let reason = verdict("").expect_err(history);
     let (_, options) = reason.split_once(". It is ").expect(&reason);
     let (first, second) = options.split_once(", and ").expect(&reason);
     for part in [first, second] {
@@ -43,17 +40,23 @@ fn assert_is_judged(history: &str) {
 #[test]
 fn no_field_hides_that_a_removal_always_finds_nothing() {
     let calls = [put("a"), get("a"), json!({ "op": "delete" })];
-    assert_is_judged(&with_field(&calls, &["delete"], ("missing", &json!(true))));
+    assert_is_undecided(&with_field(&calls, &["delete"], ("missing", &json!(true))));
     let holders: [&[&str]; 3] = [&["delete"], &["put", "delete"], &["put", "get", "delete"]];
     for functions in holders {
         for name in ["result", "deleted", "changed", "num_removed", "count", "zq"] {
             for value in [json!(false), json!(0)] {
-                assert_is_judged(&with_field(&calls, functions, (name, &value)));
+                let history = with_field(&calls, functions, (name, &value));
+                let is_own_flag = functions == ["delete"] && ["deleted", "changed"].contains(&name);
+                if is_own_flag || name == "result" && value == false {
+                    expect(&[], &history, 1, "VIOLATION");
+                } else {
+                    assert_is_undecided(&history);
+                }
             }
         }
         let mut calls = calls.clone();
         calls[1]["found"] = json!(true);
-        assert_is_judged(&with_field(&calls, functions, ("found", &json!(false))));
+        assert_is_undecided(&with_field(&calls, functions, ("found", &json!(false))));
     }
 }
 
@@ -65,10 +68,10 @@ fn no_field_hides_that_a_set_always_has_the_new_element() {
     ];
     for name in ["result", "added", "changed", "zq"] {
         for value in [json!(false), json!(0)] {
-            assert_is_judged(&with_field(&calls, &["add"], (name, &value)));
+            assert_is_undecided(&with_field(&calls, &["add"], (name, &value)));
         }
     }
-    assert_is_judged(&with_field(&calls, &["add"], ("was_there", &json!(true))));
+    assert_is_undecided(&with_field(&calls, &["add"], ("was_there", &json!(true))));
 }
 
 #[test]
@@ -78,7 +81,7 @@ fn a_field_that_only_writes_have_is_tried_as_their_answer() {
     let flags = flags.flat_map(|name| [false, true].map(|value| (name, json!(value))));
     let values = ["prev", "old_value", "replaced", "zq"].map(|name| (name, Value::Null));
     for (name, value) in flags.chain(values).chain([("applied", json!(false))]) {
-        assert_is_judged(&with_field(&calls, &["put"], (name, &value)));
+        assert_is_undecided(&with_field(&calls, &["put"], (name, &value)));
     }
 }
 
@@ -149,13 +152,13 @@ fn a_flag_that_is_always_true_may_only_acknowledge() {
         };
         expect(&[], &history(2), 1, "VIOLATION");
         expect(&[], &history(5), 2, "valid with --map 'void=delete'");
-        assert_is_judged(&history(5));
+        assert_is_undecided(&history(5));
     }
     let delete = (1, "delete", r#"["x",null]"#, r#"["x",true]"#);
     let put = (0, "put", r#"["x",1]"#, r#"["x",1]"#);
     let history = events(&[[put].as_slice(), &[delete; 5]].concat());
     expect(&[], &history, 2, "valid with --map 'void=delete'");
-    assert_is_judged(&history);
+    assert_is_undecided(&history);
 }
 
 #[test]
@@ -167,7 +170,7 @@ fn a_result_that_is_always_false_may_serve_another_function() {
     for calls in [vec![add, contains], vec![acquire.clone(), release, acquire]] {
         let history = with_all_fields(json!({}), &calls);
         expect(&[], &history, 2, "valid with --map 'void=");
-        assert_is_judged(&history);
+        assert_is_undecided(&history);
     }
 }
 
@@ -186,13 +189,13 @@ fn a_flag_that_varies_is_judged_beside_void_results() {
 #[test]
 fn a_previous_value_that_is_always_empty_is_tried() {
     let calls = [put("a"), get("a"), put("b"), json!({ "op": "delete" })];
-    assert_is_judged(&with_field(
+    assert_is_undecided(&with_field(
         &calls,
         &["delete"],
         ("old_value", &Value::Null),
     ));
     let reply = json!({ "prev": "" });
-    assert_is_judged(&with_field(
+    assert_is_undecided(&with_field(
         &calls,
         &["put", "get", "delete"],
         ("reply", &reply),
@@ -213,7 +216,7 @@ fn a_previous_value_that_is_always_empty_is_tried() {
     let judged = ["--map", "result=prev,f:write=get-and-set"];
     expect(&judged, &history("1"), 0, "valid");
     for wrong in ["null", "3"] {
-        assert_is_judged(&history(wrong));
+        assert_is_undecided(&history(wrong));
     }
 }
 
@@ -223,7 +226,7 @@ fn a_set_without_lookups_may_always_have_the_new_element() {
         json!({ "op": "add", "value": 7 }),
         json!({ "op": "read", "result": [7] }),
     ];
-    assert_is_judged(&with_all_fields(json!({ "added": false }), &calls));
+    assert_is_undecided(&with_all_fields(json!({ "added": false }), &calls));
 }
 
 #[test]
@@ -232,5 +235,5 @@ fn a_flag_that_is_always_false_is_tried_inside_a_result_too() {
         json!({ "op": "add", "value": 7, "result": { "Ok": { "added": false } } }),
         json!({ "op": "read", "result": { "Ok": [7] } }),
     ];
-    assert_is_judged(&with_all_fields(json!({}), &calls));
+    assert_is_undecided(&with_all_fields(json!({}), &calls));
 }

@@ -17,6 +17,7 @@ mod refusals;
 mod spellings;
 mod structs;
 mod unused;
+mod voids;
 mod wrapped;
 
 use std::io::Write;

@@ -408,6 +408,10 @@ pub(super) fn is_zero(value: &Value) -> bool {
     matches!(value, Value::Nil | Value::Int(0)) || value.as_name() == Some("")
 }
 
+pub(super) fn is_more_than_flag(result: &Value) -> bool {
+    !is_zero(result) && !matches!(result, Value::Bool(_))
+}
+
 /// The SQLSTATE of a statement without an error.
 pub(super) const SQL_SUCCESS: &str = "00000";
 

@@ -428,17 +428,6 @@ impl Map {
         })
     }
 
-    /// Removes the true or false of an update whose results are void.
-    pub(super) fn drop_void_flag(&self, op: &mut Op) {
-        if op.kind == OpType::Ok
-            && self.is_void(&op.f)
-            && Usage::of(&op.f) == Some(Usage::Updates)
-            && let flag @ Value::Bool(_) = result_in_mut(op)
-        {
-            *flag = Value::Nil;
-        }
-    }
-
     /// Turns the results 1 and 0 into true and false, as the `flag=` entries say. No other count is
     /// possible.
     pub(super) fn read_flag(&self, op: &mut Op) {

@@ -3,6 +3,7 @@
 mod joined;
 mod mapped;
 mod opening;
+mod voids;
 
 use std::io;
 use std::iter::FusedIterator;
@@ -22,6 +23,7 @@ use super::options::ReadOptions;
 use super::window::{Ending, OP_BYTES_MAX, Window};
 use super::{Format, Grammar, Step};
 use mapped::Stage;
+use voids::Voids;
 
 /// The lines that were skipped as unreadable.
 #[derive(Debug, Default)]
@@ -48,6 +50,7 @@ pub struct OpReader {
     stage: Stage,
     map: Map,
     guesses: Guesses,
+    voids: Voids,
     /// The remaining events, if they were merged by time or revised.
     held: Option<Box<dyn Iterator<Item = Line>>>,
     /// The line of the last event, if it was held in memory.

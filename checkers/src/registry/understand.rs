@@ -139,7 +139,7 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         ..Words::default()
     };
     let is_named = asked.independent.or((hint == Some(true)).then_some(false));
-    let mut of_counters = learn_totals(&mut words, model, &seen, is_separated);
+    let mut of_counters = learn_totals(&mut words, model, &seen, is_separated, &mut notes);
     notes.extend(words.totals.map(|_| AMOUNTS.to_owned()));
     notes.extend(learn_locks(&mut words, model, &seen, is_named));
     let ours = said(&words, &seen);
@@ -193,13 +193,14 @@ fn learn_totals(
     model: &ModelKind,
     seen: &Sample<'_>,
     is_separated: bool,
+    notes: &mut Vec<String>,
 ) -> Vec<Alternative> {
     if !model.functions.contains(&"add-and-get") {
         return Vec::new();
     }
     words.totals = Pairs::of(&said(words, seen), is_separated);
     let ops = said(words, seen);
-    count_totals(words, &ops)
+    count_totals(words, &ops, notes)
 }
 
 /// Learns what the values of locks mean. Returns notes for the user.
@@ -312,7 +313,7 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
 
 /// Treats the functions that answer a total as `add-and-get`. Returns the readings in which they
 /// answer the previous total instead.
-fn count_totals(words: &mut Words, ops: &[Op]) -> Vec<Alternative> {
+fn count_totals(words: &mut Words, ops: &[Op], notes: &mut Vec<String>) -> Vec<Alternative> {
     let mut others = Vec::new();
     for f in totals::answering(ops) {
         let is_negative = f == "decrement";
@@ -327,6 +328,7 @@ fn count_totals(words: &mut Words, ops: &[Op]) -> Vec<Alternative> {
         }
         words.functions.retain(|(_, ours)| ours.name != f);
         for name in names {
+            notes.push(Rival::note_on_totals(&name));
             others.push(Rival::of_previous_total(&name, is_negative).into());
             words.functions.push((name, total));
         }

@@ -12,7 +12,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, is_zero};
-use crate::formats::map::{CREATED, Map, Rival, word_of};
+use crate::formats::map::{CREATED, Map, Rival, result_of, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
 
@@ -434,8 +434,10 @@ impl Data<'_> {
             && (matches!(function.usage, Usage::Swaps | Usage::Tries)
                 || function.may_change_nothing(self.functions));
         let is_always_zero = is_zero(result) && !habits.has_results;
+        let is_refusal = *result_of(result, true) == Value::Bool(false)
+            && (habits.has_other_than_flags || map.if_false(&function.name).is_some());
         is_always_zero && has_other_answer && !is_count
-            || map.is_void(&function.name)
+            || map.is_void(&function.name) && !is_refusal
             || result.as_name().and_then(Meaning::of).is_some()
             || result.as_name().and_then(Answer::of_variant).is_some()
             || !map.words.is_empty() && is_said()

@@ -55,10 +55,7 @@ impl Function {
             _ => return,
         };
         let f = std::mem::replace(&mut self.name, name.into());
-        let void = Map::of_void(&f).option();
-        guesses.notes.push(format!(
-            "`{f}` operations that answer the new total; use {void} to ignore their responses"
-        ));
+        guesses.notes.push(Rival::note_on_totals(&f));
         guesses.rivals.push(Rival::of_previous_total(&f, subtracts));
         self.renamed = Some(f);
     }

@@ -7,8 +7,8 @@ use rustc_hash::FxHashSet;
 use super::calls::{Call, Calls};
 use super::roles::Roles;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{Meaning, Role, is_zero};
-use crate::formats::map::word_of;
+use crate::formats::lexicon::{Meaning, Role, is_more_than_flag, is_zero};
+use crate::formats::map::{result_of, word_of};
 use crate::history::Value;
 
 /// How the calls of one function use the fields.
@@ -20,6 +20,7 @@ pub(super) struct Habits {
     pub has_results: bool,
     /// Whether any result is neither zero nor 1.
     pub has_other_than_counts: bool,
+    pub has_other_than_flags: bool,
     /// How many results are a number other than zero, and how many of these equal their amount.
     numbers: usize,
     echoes: usize,
@@ -46,7 +47,8 @@ impl Habits {
         self.has_result_field = true;
         self.has_results |= !is_zero(result);
         self.has_other_than_counts |= !is_zero(result) && *result != Value::Int(1);
-        if !is_zero(result) && !matches!(result, Value::Bool(_)) {
+        self.has_other_than_flags |= is_more_than_flag(result_of(result, true));
+        if is_more_than_flag(result) {
             self.repeats += usize::from(argument == Some(result));
             self.news += usize::from(argument != Some(result));
         }

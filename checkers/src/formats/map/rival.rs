@@ -64,6 +64,12 @@ impl Rival {
         }
     }
 
+    /// Tells the user that the numbers which `f` answers were taken for totals.
+    pub(crate) fn note_on_totals(f: &str) -> String {
+        let void = Map::of_void(f).option();
+        format!("`{f}` operations that answer the new total; use {void} to ignore their responses")
+    }
+
     /// The reading in which the number that `f` answers is the total before it, and not after.
     pub(crate) fn of_previous_total(f: &str, subtracts: bool) -> Rival {
         let [this, other] = match subtracts {

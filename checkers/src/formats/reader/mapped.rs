@@ -106,12 +106,30 @@ impl OpReader {
 
     #[inline(never)]
     pub(super) fn read_mapped(&mut self, op: &mut Op) -> Result<bool, ReadError> {
-        if !self.map.needs_all_events() {
-            return self.read_unsorted(op);
+        let is_read = self.read_in_order(op)?;
+        if is_read && matches!(self.stage, Stage::Events) {
+            if self.held.is_none() && self.voids.needs_hindsight(op, &self.map) {
+                let line = self.line();
+                self.hold_rest()?;
+                self.held_line = line;
+            }
+            self.voids.drop_result(op, &self.map);
         }
+        Ok(is_read)
+    }
+
+    fn hold_rest(&mut self) -> Result<(), ReadError> {
+        self.held = Some(self.read_all()?);
+        self.is_written = false;
+        Ok(())
+    }
+
+    fn read_in_order(&mut self, op: &mut Op) -> Result<bool, ReadError> {
         if self.held.is_none() {
-            self.held = Some(self.read_all()?);
-            self.is_written = false;
+            if !self.map.needs_all_events() {
+                return self.read_unsorted(op);
+            }
+            self.hold_rest()?;
         }
         let Some(next) = self.held.as_mut().and_then(Iterator::next) else {
             return Ok(false);
@@ -153,7 +171,7 @@ impl OpReader {
             Stage::Events => {
                 let is_read = self.read(op)?;
                 self.map.rename(op);
-                self.map.drop_void_flag(op);
+                self.voids.see(op, &self.map);
                 is_read
             }
             Stage::Layout(None) => false,

@@ -3,6 +3,7 @@
 use std::io::{self, BufRead};
 
 use super::mapped::Stage;
+use super::voids::Voids;
 use super::{OpReader, Skipped, advice_on, not_utf8};
 use crate::formats::beginning::{self, Beginning};
 use crate::formats::csv::{CSV, Header};
@@ -77,6 +78,7 @@ pub fn open_mapped(
         stage,
         map: map.clone(),
         guesses: Guesses::default(),
+        voids: Voids::default(),
         held: None,
         held_line: None,
         has_indices: beginning == Beginning::Indexed,
