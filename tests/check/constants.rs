@@ -162,6 +162,14 @@ fn a_flag_that_is_always_true_may_only_acknowledge() {
 }
 
 #[test]
+fn the_acknowledgments_of_all_updates_count_together() {
+    let update = |f, value| json!({ "op": f, "value": value, "result": true });
+    let mut calls = vec![update("add", 7); 4];
+    calls.extend([update("remove", 9), json!({ "op": "read", "result": [7] })]);
+    assert_is_undecided(&with_all_fields(json!({}), &calls));
+}
+
+#[test]
 fn a_result_that_is_always_false_may_serve_another_function() {
     let call = |f, result| json!({ "op": f, "value": 7, "result": result });
     let (add, contains) = (call("add", false), call("contains", true));

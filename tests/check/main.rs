@@ -1,6 +1,7 @@
 //! Tests of `faultbench check` that need more than a golden file.
 
 mod advice;
+mod answered_errors;
 mod constants;
 mod durations;
 mod evidence;

@@ -335,3 +335,32 @@ fn an_update_that_answers_false_was_refused() {
         }
     }
 }
+
+#[test]
+fn the_counts_of_a_set_are_no_totals() {
+    let update = |f, result| json!({ "op": f, "value": 7, "result": result });
+    for (second, exit) in [(0, 0), (1, 1)] {
+        let calls = [
+            update("add", 1),
+            update("add", second),
+            update("remove", 1),
+            json!({ "op": "read", "result": [] }),
+        ];
+        let history = with_all_fields(json!({}), &calls);
+        expect(&["--map", "flag=add,flag=remove"], &history, exit, "");
+    }
+}
+
+#[test]
+fn a_previous_value_may_be_left_out_if_there_is_none() {
+    for (previous, exit) in [("b", 0), ("a", 1)] {
+        let last = format!(r#""c","result":"{previous}""#);
+        let history = events(&[
+            (0, "put", r#""a""#, r#""a""#),
+            (0, "put", r#""b""#, r#""b","result":"a""#),
+            (0, "put", r#""c""#, &last),
+            (1, "get", "null", r#""c""#),
+        ]);
+        expect(&[], &history, exit, "");
+    }
+}

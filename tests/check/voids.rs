@@ -8,10 +8,10 @@ use super::layouts::analysed;
 use super::{calls, events, expect};
 
 /// A function, its argument and its result.
-type Call = (&'static str, Value, Value);
+pub type Call = (&'static str, Value, Value);
 
 /// The calls as events without a key, as events with `[key value]`, and as whole operations.
-fn forms(history: &[Call]) -> [String; 3] {
+pub fn forms(history: &[Call]) -> [String; 3] {
     let as_events = |spell: fn(&Value) -> String| {
         let spelled = history
             .iter()
@@ -35,8 +35,10 @@ fn forms(history: &[Call]) -> [String; 3] {
 #[track_caller]
 fn assert_verdict(history: &[Call], map: &str, right: Validity) {
     for text in forms(history) {
-        let verdict = analysed(&text, None, map).map(|found| found.report.validity);
-        assert_eq!(verdict, Ok(right), "{map}\n{text}");
+        for map in [map.to_owned(), format!("{map},layout=whole")] {
+            let verdict = analysed(&text, None, &map).map(|found| found.report.validity);
+            assert_eq!(verdict, Ok(right), "{map}\n{text}");
+        }
     }
 }
 
@@ -111,5 +113,26 @@ fn an_entry_for_false_overrules_void() {
 fn numbers_that_are_taken_for_totals_name_the_option_that_ignores_them() {
     for text in forms(&additions("add", [71, 72, 73].map(Value::from), 14)) {
         expect(&[], &text, 1, "answer the new total; use --map 'void=add'");
+    }
+}
+
+#[test]
+fn a_swap_that_is_always_refused_stays_so() {
+    for (read, right) in [(3, Validity::Valid), (4, Validity::Invalid)] {
+        let register = [
+            ("write", json!(3), json!(3)),
+            ("cas", json!([9, 4]), json!(false)),
+            ("read", Value::Null, json!(read)),
+        ];
+        assert_verdict(&register, "void=cas", right);
+    }
+}
+
+#[test]
+fn a_void_pair_is_no_version() {
+    let put = |value| ("put", json!(value), json!([1, value]));
+    for (read, right) in [(3, Validity::Valid), (2, Validity::Invalid)] {
+        let history = [put(2), put(3), ("get", Value::Null, json!(read))];
+        assert_verdict(&history, "void=put", right);
     }
 }

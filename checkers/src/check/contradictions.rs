@@ -98,7 +98,8 @@ impl Rejected {
     pub fn judge(&mut self, op: &Op, has_observation: bool) -> Option<Finding> {
         let returns = matches!(Usage::of(&op.f), Some(Usage::Reads | Usage::Asks))
             || op.f.ends_with("-and-get")
-            || op.f == "txn";
+            || op.f == "txn"
+            || op.f == "acquire" && may_be_error(&op.value);
         let value = op.value.clone().unpacked();
         let is_fraction = matches!(value, Value::Float(number) if number.fract() != 0.0);
         let is_number = is_fraction || matches!(value, Value::Int(_) | Value::BigNumber(_));

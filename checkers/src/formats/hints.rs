@@ -3,7 +3,7 @@
 
 mod unclear;
 
-use super::lexicon::{Meaning, Role, words};
+use super::lexicon::{self, Meaning, Role, words};
 use crate::history::Value;
 pub(crate) use unclear::Unclear;
 
@@ -124,6 +124,32 @@ pub(crate) fn may_be_error(result: &Value) -> bool {
     result
         .as_name()
         .is_some_and(|text| is_worded(text.trim_start_matches(['-', '(', '<', '!'])))
+}
+
+/// The role by which a member of an update's answer may say how the call ended.
+pub(super) fn role_in_outcome(name: &str, value: &Value) -> Option<Role> {
+    let is_flag = matches!(value, Value::Bool(_));
+    let is_trouble = value.as_name().is_some_and(lexicon::is_trouble);
+    if Role::Error.fits(name) {
+        Some(Role::Error)
+    } else if Role::Status.fits(name) && (is_flag || lexicon::flag(name).is_none()) {
+        Some(Role::Status)
+    } else if is_flag {
+        Some(Role::Applied)
+    } else {
+        is_trouble.then_some(Role::Error)
+    }
+}
+
+/// Whether an answer is an object with such a member.
+pub(crate) fn may_tell_outcome(answer: &Value) -> bool {
+    let Value::Map(members) = answer else {
+        return false;
+    };
+    members.iter().any(|(name, value)| {
+        role_in_outcome(name.as_name().unwrap_or_default(), value).is_some()
+            || may_tell_outcome(value)
+    })
 }
 
 fn has_digit(word: &str) -> bool {

@@ -34,6 +34,7 @@ mod spans;
 mod table;
 mod two_words;
 mod versions;
+mod voids;
 mod wrapped;
 mod wrapper;
 mod zeros;

@@ -349,7 +349,7 @@ impl Meaning {
 }
 
 /// Whether an unlisted status is clearly no success.
-pub(super) fn is_trouble(word: &str) -> bool {
+pub(crate) fn is_trouble(word: &str) -> bool {
     const TROUBLE: &str = "err error exception timeout timed unknown unavailable unreachable \
                            leader lost reset connection network busy overloaded retry quorum";
     words(word).iter().any(|part| lists(TROUBLE, part))

@@ -278,6 +278,13 @@ impl Map {
         }
     }
 
+    /// Says that each value is `[key value]`.
+    pub(crate) fn of_pairs() -> Map {
+        let mut map = Map::of_field(Role::Key, "value.0");
+        map.add(&Map::of_field(Role::Value, "value.1"));
+        map
+    }
+
     pub(crate) fn of_word(field: &str, word: &str, meaning: &str) -> Map {
         let [field, word, meaning] = [field, word, meaning].map(str::to_owned);
         Map {
@@ -339,6 +346,11 @@ impl Map {
     /// Whether the map gives any field this role.
     pub(super) fn names(&self, role: Role) -> bool {
         self.fields.iter().any(|(it, _)| *it == role)
+    }
+
+    /// Whether values are where Jepsen has them.
+    pub(crate) fn has_usual_value(&self) -> bool {
+        self.fields.contains(&(Role::Value, "value".to_owned()))
     }
 
     pub(crate) fn has_applied_flag(&self) -> bool {

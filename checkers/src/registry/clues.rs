@@ -3,6 +3,7 @@
 
 mod absent;
 mod flags;
+mod worded;
 
 use std::collections::BTreeSet;
 
@@ -18,6 +19,7 @@ use crate::formats::{Map, Rival, swaps};
 use crate::{Op, OpType, Value};
 pub(super) use absent::may_find_nothing;
 use flags::Flags;
+use worded::Worded;
 
 /// The innermost last item: the value in `[key value]`, or the new one in `[key [old new]]`.
 pub(super) fn payload(mut value: &Value) -> &Value {
@@ -73,6 +75,7 @@ pub(super) struct Clues {
     refusing_writes: BTreeSet<String>,
     has_acknowledgments: bool,
     flags: Flags,
+    worded: Worded,
     absence: Option<String>,
     errors: Errors,
     has_read_nil: bool,
@@ -130,6 +133,9 @@ impl Clues {
             }
             Value::Int(0) => self.zero(op.kind == OpType::Invoke, is_read(&op.f)),
             value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
+                if !is_read(&op.f) {
+                    self.worded.see(op, value);
+                }
                 self.word(op, value);
             }
             Value::Bool(_) if op.kind == OpType::Invoke => self.has_written_booleans = true,
@@ -283,6 +289,16 @@ impl Clues {
         if self.has_refused_swap && is_register && map.failed_cas_informs().is_none() {
             understood.alternatives.push(Rival::of_failed_cas().into());
         }
+    }
+
+    /// The reading in which the words that updates answer are errors.
+    pub fn as_errors(
+        &self,
+        sample: &[Op],
+        understood: &Understood,
+        map: &Map,
+    ) -> Option<Alternative> {
+        self.worded.as_errors(sample, understood, map)
     }
 
     /// Decides what true and false from a write mean.

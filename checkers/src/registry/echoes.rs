@@ -73,8 +73,9 @@ struct Habit {
     first: Option<Op>,
     /// Whether it is a compare-and-set that may answer the value that it found.
     may_show_value: bool,
-    /// Whether such a success answers 1. How many answer 1 or 0, and how many anything else.
+    /// Whether any such success answers 1, or 0. How many answer either, and how many do not.
     has_one: bool,
+    has_zero: bool,
     counts: usize,
     others: usize,
 }
@@ -211,24 +212,31 @@ impl Echoes {
         }
     }
 
-    /// The readings in which the 1 and 0 of a lock say whether it was granted. Its model takes
+    /// The readings in which the 1 and 0 of a lock say whether a call was granted. Its model takes
     /// them for fencing tokens, or ignores them.
     pub fn of_locks(&self, understood: &Understood, map: &Map) -> Vec<Alternative> {
+        let is_acquire = |habit: &Habit| understood.words.function(&habit.f) == "acquire";
         let has_only_counts = |habit: &&Habit| {
-            understood.words.function(&habit.f) == "acquire"
-                && habit.counts > 0
-                && habit.others + habit.echoes == 0
-                && !map.is_void(&habit.f)
+            let may_refuse = match understood.words.function(&habit.f) {
+                "acquire" => habit.counts > 0,
+                "release" => habit.has_one && habit.has_zero,
+                _ => false,
+            };
+            may_refuse && habit.others + habit.echoes == 0 && !map.is_void(&habit.f)
         };
         let both_ways = |habit: &Habit| {
             let this = match understood.model.name {
-                name @ "fenced-lock" => Choice::Model(name),
+                name @ "fenced-lock" if is_acquire(habit) => Choice::Model(name),
                 _ => Choice::Map(Map::of_void(&habit.f)),
             };
             habit.as_flags(this)
         };
+        let may_refuse_by_zero =
+            |habit: &Habit| is_acquire(habit) && habit.has_zero && habit.others > 0;
+        let zero = Some(&Value::Int(0)).filter(|_| self.habits.iter().any(may_refuse_by_zero));
         let habits = self.habits.iter().filter(has_only_counts);
-        habits.flat_map(both_ways).collect()
+        let of_zero = Alternative::of_errors(zero, map);
+        habits.flat_map(both_ways).chain(of_zero).collect()
     }
 
     /// Names an answer that breaks the habit of its function.
@@ -251,6 +259,7 @@ impl Habit {
         let number = lexicon::count(answer);
         let is_count = matches!(number, Some(0 | 1));
         self.has_one |= number == Some(1);
+        self.has_zero |= number == Some(0);
         self.counts += usize::from(is_count);
         self.others += usize::from(!is_count);
     }

@@ -18,7 +18,9 @@ use super::models::{ModelKind, model_named};
 use super::order::Order;
 use super::understand::{Asked, Understood, understand};
 use super::{errors, replaced, unjudged, words};
+use crate::check::keys;
 use crate::formats::Map;
+use crate::formats::hints::may_tell_outcome;
 use crate::formats::lexicon::Usage;
 use crate::formats::unused::names_key;
 use crate::history::value::{MicroF, MicroValue};
@@ -241,6 +243,29 @@ impl Survey {
             || keys.is_some_and(|(asked, answered)| asked != answered)
     }
 
+    /// The map that takes `[key value]` apart, if the results in such pairs may be wrapped.
+    /// `layout` is the map by which the file was read.
+    #[doc(hidden)]
+    pub fn map_for_pairs(&self, layout: Option<&Map>) -> Option<Map> {
+        if !layout.is_none_or(Map::has_usual_value) {
+            return None;
+        }
+        let calls = Sample::of(&self.sample).ops;
+        let has_object = |op: &&Op| matches!(op.value.as_items(), Some([_, Value::Map(_)]));
+        if !calls.iter().any(has_object) || keys::are_keyed(calls.iter().copied()) != Some(true) {
+            return None;
+        }
+        let unpaired = |op: &&Op| match op.value.as_items() {
+            Some([_, value]) => Some(Op {
+                value: value.clone(),
+                ..(*op).clone()
+            }),
+            _ => None,
+        };
+        let calls: Vec<Op> = calls.iter().map(unpaired).collect::<Option<_>>()?;
+        may_wrap_results(&Vec::from_iter(&calls)).then(Map::of_pairs)
+    }
+
     /// Whether the events could be whole calls: none is an invocation, and with `ignored_times`
     /// further fields they have enough for a start and an end.
     pub fn may_be_calls(&self, ignored_times: usize) -> bool {
@@ -294,6 +319,8 @@ impl Survey {
             .alternatives
             .extend(Alternative::of_errors(objects, map).filter(|_| is_register));
         replaced::conclude(&self.sample, &mut understood, map);
+        let of_words = self.clues.as_errors(&self.sample, &understood, map);
+        understood.alternatives.extend(of_words);
         self.echoes.conclude(&mut understood, map);
         let mut of_locks = self.echoes.of_locks(&understood, map);
         of_locks.retain(|open| asked.model.is_none() || !matches!(open.this, Choice::Model(_)));
@@ -342,6 +369,12 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
     let has_writes = values(OpType::Invoke, Usage::Writes).any(|value| !value.is_nil());
     has_writes && are_plain(Usage::Writes) && values(OpType::Ok, Usage::Reads).any(may_wrap)
         || are_plain(Usage::Updates) && values(OpType::Ok, Usage::Updates).any(is_object)
+        || [Usage::Writes, Usage::Swaps, Usage::Tries]
+            .into_iter()
+            .any(|usage| {
+                !values(OpType::Invoke, usage).any(may_tell_outcome)
+                    && values(OpType::Ok, usage).any(may_tell_outcome)
+            })
 }
 
 #[inline(never)]

@@ -149,12 +149,17 @@ pub(super) fn settle<'a>(
         let mut reader = choices.open(source, request)?;
         let mut survey = Survey::default();
         let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
-        let needs_layout = (survey.needs_layout() || survey.may_be_calls(reader.ignored_times()))
-            && reader.has_named_fields()
-            && choices
-                .asked
-                .model
-                .is_none_or(|model| !model.functions.is_empty());
+        let may_unwrap = reader.has_named_fields()
+            && (choices.asked.model).is_none_or(|model| !model.functions.is_empty());
+        let needs_layout =
+            may_unwrap && (survey.needs_layout() || survey.may_be_calls(reader.ignored_times()));
+        if may_unwrap
+            && choices.asked.independent != Some(false)
+            && let Some(pairs) = survey.map_for_pairs(reader.layout())
+        {
+            choices.map.add(&pairs);
+            continue;
+        }
         let is_foreign = reader.needs_whole_file() && reader.has_named_fields() || needs_layout;
         if is_foreign && reader.layout().is_none() && !choices.map.is_whole() {
             choices.map.add(&Map::whole());

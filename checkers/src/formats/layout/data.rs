@@ -11,8 +11,8 @@ use super::parts::{self, Part};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
-use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, is_zero};
-use crate::formats::map::{CREATED, Map, Rival, result_of, word_of};
+use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
+use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
 
@@ -30,7 +30,8 @@ impl Data<'_> {
         let functions = self.functions.iter().zip(self.habits);
         let has_totals = (functions.clone())
             .any(|(it, habits)| lexicon::may_count(&it.name) && habits.may_answer_totals());
-        functions.filter_map(move |(Function { name, .. }, habits)| {
+        functions.filter_map(move |(function, habits)| {
+            let (name, map) = (&function.name, &self.table.map);
             let has_zeros = has_totals && habits.has_result_field && !habits.has_results;
             let (answering, is_open) = match &**name {
                 "add" | "inc" | "incr" | "incrby" | "increment" => {
@@ -39,7 +40,10 @@ impl Data<'_> {
                 "dec" | "decr" | "decrby" | "decrement" => ("subtract-and-get", has_zeros),
                 _ => return None,
             };
-            (is_open && !self.table.map.is_void(name)).then(|| Rival {
+            let is_settled = map.is_void(name)
+                || map.answers_flag(name)
+                || function.may_change_nothing(self.functions);
+            (is_open && !is_settled).then(|| Rival {
                 question: format!("whether `{name}` returns the new total"),
                 this: Map::of_void(name),
                 other: Map::of_word("f", name, answering),
@@ -249,6 +253,29 @@ impl Data<'_> {
         }
     }
 
+    /// The field of a completion that holds its result, with that result.
+    fn answer(&self, call: &Call, row: Row) -> Settled<Option<(Col, Cow<'_, Value>)>> {
+        let (function, habits) = (
+            &self.functions[call.f as usize],
+            &self.habits[call.f as usize],
+        );
+        // A write that replaced nothing answers null, while its `value` still has the argument.
+        let has_own_field = habits.answers_values && habits.has_result_field
+            || lexicon::is_answering_write(&function.name)
+                && (habits.has_result_field
+                    || self.table.map.names(Role::Result)
+                        && !self.lacks(Some(row), &[Role::Result]));
+        let is_shared = self.roles.are_events && !has_own_field
+            || function.usage == Usage::Reads && !self.roles.value_is_argument();
+        let mut result = self.field(row, Role::Result)?;
+        if is_shared
+            && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
+        {
+            result = self.field(row, Role::Value)?.or(result);
+        }
+        Ok(result)
+    }
+
     /// The value of a successful completion. `argument` is repeated if the call returns nothing.
     pub fn result(&self, call: &Call, argument: &Value) -> Settled<Value> {
         let (function, habits) = (
@@ -258,20 +285,7 @@ impl Data<'_> {
         let Some(row) = call.answered() else {
             return Ok(Value::Nil);
         };
-        let flag = self.flag(call);
-        // A write that replaced nothing answers null, while its `value` still has the argument.
-        let has_own_field = lexicon::is_answering_write(&function.name)
-            && (habits.has_result_field
-                || self.table.map.names(Role::Result) && !self.lacks(Some(row), &[Role::Result]));
-        let is_shared = self.roles.are_events && !has_own_field
-            || function.usage == Usage::Reads && !self.roles.value_is_argument();
-        let mut result = self.field(row, Role::Result)?;
-        if is_shared
-            && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
-        {
-            result = self.field(row, Role::Value)?.or(result);
-        }
-        match (function.usage, flag, result) {
+        match (function.usage, self.flag(call), self.answer(call, row)?) {
             (Usage::Reads, Some(false), _) => Ok(Value::Nil),
             (Usage::Reads | Usage::Other, _, result) => Ok(result
                 .map(|(_, result)| result.into_owned())
@@ -293,6 +307,9 @@ impl Data<'_> {
             }
             (Usage::Updates, ..) if let Some(was_there) = self.has_found_key(call) => {
                 Ok(Value::Bool(!was_there))
+            }
+            (.., Some((column, result))) if self.may_be_refusal(call, &result, column) => {
+                Ok(result.into_owned())
             }
             _ if self.broken_echo(call).is_some() => Ok(argument.clone()),
             (_, _, Some((_, result)))
@@ -416,31 +433,6 @@ impl Data<'_> {
         };
         let all: BTreeSet<_> = answered.filter_map(dropped).collect();
         all.into_iter().map(note).collect()
-    }
-
-    /// Whether a result says nothing beyond the outcome.
-    fn is_void(&self, call: &Call, result: &Value, column: Col) -> bool {
-        let (function, map) = (&self.functions[call.f as usize], &self.table.map);
-        let is_said = || {
-            map.meaning(&self.table.columns[column].path, &word_of(result))
-                .is_some_and(|meaning| meaning != "value")
-        };
-        let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
-        let habits = &self.habits[call.f as usize];
-        let is_count = *result == Value::Int(0)
-            && call.outcome == Meaning::Ok
-            && habits.flag.is_none()
-            && !habits.tells_absence
-            && (matches!(function.usage, Usage::Swaps | Usage::Tries)
-                || function.may_change_nothing(self.functions));
-        let is_always_zero = is_zero(result) && !habits.has_results;
-        let is_refusal = *result_of(result, true) == Value::Bool(false)
-            && (habits.has_other_than_flags || map.if_false(&function.name).is_some());
-        is_always_zero && has_other_answer && !is_count
-            || map.is_void(&function.name) && !is_refusal
-            || result.as_name().and_then(Meaning::of).is_some()
-            || result.as_name().and_then(Answer::of_variant).is_some()
-            || !map.words.is_empty() && is_said()
     }
 
     fn unused(&self, function: &Function, (row, column): (Row, Col), result: &Value) -> Refusal {

@@ -85,6 +85,11 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
             let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
             habits.see_result(&result, argument, left_out);
         }
+        let shared = roles
+            .cell(table, row, Role::Value)
+            .filter(|_| roles.are_events);
+        habits.has_other_than_flags |= !habits.has_result_field
+            && shared.is_some_and(|value| is_more_than_flag(result_of(value, true)));
     }
     for call in &calls.all {
         let removes = calls.functions.all[call.f as usize].removes();

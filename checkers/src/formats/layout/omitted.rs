@@ -10,7 +10,7 @@ use super::guesses::Guesses;
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
-use crate::formats::map::{Map, Rival};
+use crate::formats::map::{Map, Rival, result_of};
 use crate::history::Value;
 
 /// The functions that return a value and change the store, so that their failure matters.
@@ -170,6 +170,15 @@ impl File<'_> {
         results.any(|result| !is_zero(&result))
     }
 
+    /// The value of a completion, if records are events. `may_echo` lets it repeat the argument.
+    fn shared_answer(&self, call: usize, may_echo: bool) -> Option<&Value> {
+        let call = &self.calls.all[call];
+        let value = |row: Option<Row>| self.roles.cell(self.table, row?, Role::Value);
+        let answer = value(call.answered()).filter(|_| self.roles.are_events)?;
+        let is_answer = may_echo || value(call.asked()) != Some(answer);
+        (is_answer && !result_of(answer, true).is_nil()).then_some(answer)
+    }
+
     fn type_decides(&self, call: &usize) -> bool {
         let row = self.calls.all[*call].answered();
         row.is_some_and(|row| self.roles.type_decides(self.table, row))
@@ -304,13 +313,22 @@ impl File<'_> {
         }
     }
 
-    /// Whether a call answers no more than an echo, a flag or a status.
+    /// Whether a call answers no more than an echo, a flag, a status or a number that is no value.
     fn has_usual_answer(&self, call: usize) -> bool {
         let call = &self.calls.all[call];
         let cell = |row: Option<Row>, role| self.roles.cell(self.table, row?, role);
+        let stores_numbers = || {
+            let columns = [Role::Value, Role::New].map(|role| self.roles.all(role));
+            let mut values = columns
+                .into_iter()
+                .flatten()
+                .flat_map(|at| &self.table.columns[*at].words);
+            values.any(|value| value.as_int().is_some())
+        };
         cell(call.answered(), Role::Result).is_none_or(|result| {
             Some(result) == cell(call.asked(), Role::Value)
                 || matches!(result, Value::Bool(_))
+                || matches!(result, Value::Int(_)) && !stores_numbers()
                 || result.as_name().and_then(Meaning::of).is_some()
         })
     }
@@ -356,6 +374,7 @@ impl File<'_> {
             silent.iter().any(is_null) || table.map.meaning(&function.name, "").is_some()
         } else {
             shows_found
+                || table.map.is_void(&function.name)
                 || function.name == "txn"
                 || answered.iter().all(|call| self.has_usual_answer(*call))
         };
@@ -407,7 +426,14 @@ impl File<'_> {
             && !own
                 .iter()
                 .any(|call| has_answered(call) || is_refusal(call));
-        let is_silent = |call: &usize| self.said[*call] == Said::Nothing && !has_answered(call);
+        let has_nulls = own
+            .iter()
+            .any(|call| self.shared_answer(*call, true).is_none());
+        let is_silent = |call: &usize| {
+            self.said[*call] == Said::Nothing
+                && !has_answered(call)
+                && (!is_asked || self.shared_answer(*call, has_nulls).is_none())
+        };
         (is_open || is_asked).then(|| Silence {
             field: None,
             calls: own.iter().copied().filter(is_silent).collect(),

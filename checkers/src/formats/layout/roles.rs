@@ -71,6 +71,7 @@ impl Roles {
         roles.are_standard &= roles.are_events;
         roles.find_documents(table);
         bank::find(table, &mut roles);
+        uses::find_pairs(table, &mut roles);
         uses::find_empty_results(table, &mut roles);
         roles.find_by_name(table);
         let is_in = |at: &Col, is_part: &dyn Fn(&str) -> bool| {

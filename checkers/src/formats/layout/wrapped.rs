@@ -4,6 +4,7 @@ use super::calls::{Call, Calls};
 use super::data::Data;
 use super::parts::{self, ITEMS_MAX, Part, unwrapping};
 use super::table::{Col, Row, opened};
+use crate::formats::hints::role_in_outcome;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::history::Value;
@@ -52,8 +53,9 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             let found = match data.usage(call) {
                 Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
                 Usage::Reads if stores_plain_values => of_read(data, row, column),
-                Usage::Updates => of_update(data, call, row, column),
-                _ => Vec::new(),
+                Usage::Reads | Usage::Other => Vec::new(),
+                _ if functions[call.f as usize].name == "txn" => Vec::new(),
+                _ => of_update(data, call, row, column),
             };
             for rival in found {
                 if rivals.len() < RIVALS_MAX && !rivals.contains(&rival) {
@@ -99,12 +101,13 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
     parts.iter().map(rival).collect()
 }
 
+/// The readings in which a part of an update's answer is its total, its flag, or how it ended.
 fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
     let (table, f) = (data.table, &data.functions[call.f as usize].name);
-    let is_echo = data.argument(call).ok().as_ref() == table.whole(row, column).as_deref();
-    if is_echo || table.map.is_void(f) || data.flag(call).is_some() {
+    if data.argument(call).ok().as_ref() == table.whole(row, column).as_deref() {
         return Vec::new();
     }
+    let is_answered = table.map.is_void(f) || data.flag(call).is_some();
     let mut rivals = Vec::new();
     let parts = parts::of(table, row, column);
     for part @ Part { path, value } in &parts {
@@ -112,16 +115,31 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
             continue;
         }
         let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
-        let flag = lexicon::truth(value).map(|_| Role::Applied);
-        if let Some(role) = is_total.then_some(Role::Result).or(flag) {
-            let rival = Rival {
-                question: format!("whether `{path}` is the result of `{f}`"),
-                this: Map::of_void(f),
-                other: unwrapping(role, part, &parts),
-                is_stricter: false,
-            };
-            rivals.extend(rival.both_ways());
-        }
+        let is_count = data.usage(call) == Usage::Updates && lexicon::truth(value).is_some();
+        let name = path.rsplit('.').next().unwrap_or_default();
+        let role = role_in_outcome(name, value)
+            .or(is_total.then_some(Role::Result))
+            .or(is_count.then_some(Role::Applied));
+        let (role, question, this) = match role {
+            Some(role @ (Role::Status | Role::Error)) => (
+                role,
+                format!("whether `{path}` says how an operation ended"),
+                Map::of_field(Role::Ignore, path),
+            ),
+            Some(role) if !is_answered => (
+                role,
+                format!("whether `{path}` is the result of `{f}`"),
+                Map::of_void(f),
+            ),
+            _ => continue,
+        };
+        let rival = Rival {
+            question,
+            this,
+            other: unwrapping(role, part, &parts),
+            is_stricter: false,
+        };
+        rivals.extend(rival.both_ways());
     }
     rivals
 }

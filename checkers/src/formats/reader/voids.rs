@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
+use crate::formats::hints::may_tell_outcome;
 use crate::formats::lexicon::{Usage, is_more_than_flag};
 use crate::formats::map::{Map, result_in};
+use crate::formats::unused::is_words;
 use crate::history::{Op, OpType, Process, Value};
 
 /// What the events so far say about the updates whose results are void.
@@ -19,7 +21,7 @@ pub(super) struct Voids {
 }
 
 fn is_void_update(op: &Op, map: &Map) -> bool {
-    map.is_void(&op.f) && Usage::of(&op.f) == Some(Usage::Updates)
+    map.is_void(&op.f) && matches!(Usage::of(&op.f), Some(Usage::Writes | Usage::Updates))
 }
 
 impl Voids {
@@ -31,10 +33,17 @@ impl Voids {
 
     /// Whether only later events can tell if this one is a refusal.
     pub fn needs_hindsight(&self, op: &Op, map: &Map) -> bool {
-        is_void_update(op, map) && is_false(op) && !self.with_results.contains(&*op.f)
+        is_void_update(op, map) && is_false(op) && !self.may_be_refusal(op)
     }
 
-    /// Makes a successful update repeat its argument, unless it was refused.
+    fn may_be_refusal(&self, op: &Op) -> bool {
+        let is_write = Usage::of(&op.f) == Some(Usage::Writes);
+        is_false(op) && (is_write || self.with_results.contains(&*op.f))
+            || is_words(result_in(op))
+            || may_tell_outcome(result_in(op))
+    }
+
+    /// Makes a successful update repeat its argument, unless it may have been refused.
     pub fn drop_result(&mut self, op: &mut Op, map: &Map) {
         if !is_void_update(op, map) {
             return;
@@ -43,10 +52,9 @@ impl Voids {
             self.arguments.insert(op.process.clone(), op.value.clone());
             return;
         }
-        let is_refusal = is_false(op) && self.with_results.contains(&*op.f);
         if let Some(argument) = self.arguments.remove(&op.process)
             && op.kind == OpType::Ok
-            && !is_refusal
+            && !self.may_be_refusal(op)
         {
             op.value = argument;
         }

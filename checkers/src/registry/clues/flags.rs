@@ -38,7 +38,7 @@ impl Flags {
         }
     }
 
-    fn of_updates(&self) -> impl Iterator<Item = &Answers> {
+    fn of_updates(&self) -> impl Iterator<Item = &Answers> + Clone {
         self.0
             .iter()
             .filter(|answers| answers.usage == Some(Usage::Updates))
@@ -60,17 +60,31 @@ impl Flags {
             .any(|answers| answers.usage.is_some_and(needs_flag))
             && self.of_updates().all(|answers| answers.trues == 0);
         let is_open = |answers: &&Answers| {
-            let may_acknowledge = answers.falses == 0 && answers.trues >= ACKNOWLEDGMENTS_MIN;
-            let is_named =
-                map.answers_flag(&answers.f) || map.has_applied_flag() || map.has_creation();
-            (may_be_unused || may_acknowledge) && !is_named
+            !(map.answers_flag(&answers.f) || map.has_applied_flag() || map.has_creation())
         };
-        let reading = |answers: &Answers| {
-            let (f, flag) = (&answers.f, answers.trues > 0);
-            let question = format!("whether `{f}` uses its result, which is always {flag}");
-            let [this, other] = [Map::of_flag(f), Map::of_void(f)].map(Choice::Map);
-            Alternative::milder(question, this, other)
-        };
-        self.of_updates().filter(is_open).map(reading).collect()
+        let open = self.of_updates().filter(is_open);
+        let always_true = Vec::from_iter(open.clone().filter(|answers| answers.falses == 0));
+        let trues: usize = always_true.iter().map(|answers| answers.trues).sum();
+        let acknowledging = (trues >= ACKNOWLEDGMENTS_MIN).then(|| reading(&always_true));
+        let unused = open
+            .filter(|_| may_be_unused)
+            .map(|answers| reading(&[answers]));
+        unused.chain(acknowledging).collect()
     }
+}
+
+/// The reading in which the same constant flag of these functions says nothing.
+fn reading(functions: &[&Answers]) -> Alternative {
+    let names = Vec::from_iter(functions.iter().map(|answers| &*answers.f));
+    let flag = functions.iter().any(|answers| answers.trues > 0);
+    let question = format!(
+        "whether `{}` uses its result, which is always {flag}",
+        names.join("` or `")
+    );
+    let [this, other] = [Map::of_flag, Map::of_void].map(|entry| {
+        let mut map = Map::default();
+        names.iter().for_each(|f| map.add(&entry(f)));
+        Choice::Map(map)
+    });
+    Alternative::milder(question, this, other)
 }

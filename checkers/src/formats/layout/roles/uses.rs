@@ -3,6 +3,7 @@
 use super::Roles;
 use crate::formats::layout::table::{Col, Column, Table};
 use crate::formats::lexicon::{self, Role, Usage};
+use crate::formats::map::Map;
 use crate::formats::map::word_of;
 use crate::formats::times::Written;
 use crate::formats::unused::names_node;
@@ -75,4 +76,16 @@ pub(super) fn is_result_before(table: &Table, column: &Column, start: Option<Col
 /// Whether a name is like `response_key`.
 pub(in crate::formats::layout) fn is_key_of_answer(name: &str) -> bool {
     matches!(lexicon::words(name).as_slice(), [answer, key] if Role::Result.fits(answer) && key == "key")
+}
+
+/// If the map names a member of the second item of `value`, the first item is the key.
+pub(super) fn find_pairs(table: &Table, roles: &mut Roles) {
+    let mut fields = table.map.fields.iter();
+    let is_paired = fields.any(|(_, field)| field.starts_with("value.1."));
+    for (role, field) in Map::of_pairs().fields {
+        let column = table.find(&field).filter(|at| roles.of(*at).is_none());
+        if let Some(column) = column.filter(|_| is_paired && !roles.has(role)) {
+            roles.give(column, role);
+        }
+    }
 }

@@ -1,0 +1,56 @@
+//! Tells the results that say nothing from those that may be a refusal. The registry finds out what
+//! the latter mean, as it does for events that are read one by one.
+
+use super::calls::Call;
+use super::data::Data;
+use super::table::Col;
+use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
+use crate::formats::map::{result_of, word_of};
+use crate::formats::unused::is_words;
+use crate::history::Value;
+
+impl Data<'_> {
+    /// Whether a result says nothing beyond the outcome.
+    pub fn is_void(&self, call: &Call, result: &Value, column: Col) -> bool {
+        let function = &self.functions[call.f as usize];
+        let has_other_answer = function.usage != Usage::Swaps || self.roles.has(Role::Status);
+        let habits = &self.habits[call.f as usize];
+        let is_count = *result == Value::Int(0)
+            && call.outcome == Meaning::Ok
+            && habits.flag.is_none()
+            && !habits.tells_absence
+            && (matches!(function.usage, Usage::Swaps | Usage::Tries)
+                || function.may_change_nothing(self.functions));
+        let is_always_zero = is_zero(result) && !habits.has_results;
+        is_always_zero && has_other_answer && !is_count
+            || self.table.map.is_void(&function.name)
+            || result.as_name().and_then(Meaning::of).is_some()
+            || self.is_explained(result, column)
+    }
+
+    /// Whether the result only names its function, or the map says what it means.
+    fn is_explained(&self, result: &Value, column: Col) -> bool {
+        let map = &self.table.map;
+        let said = || map.meaning(&self.table.columns[column].path, &word_of(result));
+        result.as_name().and_then(Answer::of_variant).is_some()
+            || !map.words.is_empty() && said().is_some_and(|meaning| meaning != "value")
+    }
+
+    /// Whether a result that is otherwise void may say that its call was refused.
+    pub fn may_be_refusal(&self, call: &Call, result: &Value, column: Col) -> bool {
+        let function = &self.functions[call.f as usize];
+        let answer = result_of(result, true);
+        if !self.is_void(call, result, column) || self.is_explained(answer, column) {
+            return false;
+        }
+        if *answer == Value::Bool(false) {
+            return matches!(function.usage, Usage::Swaps | Usage::Tries)
+                || self.habits[call.f as usize].has_other_than_flags
+                || self.table.map.if_false(&function.name).is_some();
+        }
+        // A known word in a field for results has already decided the outcome.
+        let has_decided = self.roles.of(column) == Some(Role::Result);
+        let meaning = answer.as_name().and_then(Meaning::of);
+        is_words(answer) && meaning.is_none_or(|meaning| meaning != Meaning::Ok && !has_decided)
+    }
+}
