@@ -54,7 +54,7 @@ fn verdict_as_advised(text: &str, first: &str, truths: &[String]) -> Result<Vali
 fn no_spelling_of_a_refusal_decides_the_verdict() {
     let spellings = [
         [json!("9f2c"), json!("NOT_LEADER")],
-        [json!("9f2c"), json!("no quorum in term 3")],
+        [json!("9f2c"), json!("no quorum")],
         [json!("OK"), json!("FULL")],
         [json!("OK"), json!("FAIL")],
         [json!(true), json!("timeout")],
@@ -156,4 +156,30 @@ fn a_lock_may_refuse_with_0() {
         ];
         expect(&[], &events(&releases), exit, says);
     }
+}
+
+#[test]
+fn one_entry_names_all_errors_that_differ_in_a_number() {
+    let errors = Vec::from_iter((0..100).map(|term| format!(r#""no quorum in term {term}""#)));
+    let mut history = vec![(0, "put", "4", "71")];
+    history.extend(errors.iter().map(|error| (0, "put", "6", &**error)));
+    history.push((1, "get", "null", "4"));
+    let advice = "valid with --map 'result:*no quorum in term*=info'";
+    expect(&[], &events(&history), 2, advice);
+    expect(
+        &["--map", "result:*no quorum*=fail"],
+        &events(&history),
+        0,
+        "valid",
+    );
+}
+
+#[test]
+fn an_unknown_word_may_be_an_error_among_written_words_too() {
+    let history = events(&[
+        (0, "put", r#""apple""#, "71"),
+        (0, "put", r#""pear""#, r#""FULL""#),
+        (1, "get", "null", r#""apple""#),
+    ]);
+    expect(&[], &history, 2, "valid with --map 'result:FULL=info'");
 }

@@ -8,7 +8,7 @@ mod text;
 
 use std::borrow::Cow;
 
-use super::hints::ErrorText;
+use super::hints::{ErrorText, may_be_error};
 use super::lexicon::{Meaning, Role, Usage, count};
 use super::names::may_be_client;
 use super::times::Dates;
@@ -348,9 +348,9 @@ impl Map {
         self.fields.iter().any(|(it, _)| *it == role)
     }
 
-    /// Whether values are where Jepsen has them.
+    /// Whether values are where Jepsen has them, and no field holds a key.
     pub(crate) fn has_usual_value(&self) -> bool {
-        self.fields.contains(&(Role::Value, "value".to_owned()))
+        self.fields.contains(&(Role::Value, "value".to_owned())) && !self.names(Role::Key)
     }
 
     pub(crate) fn has_applied_flag(&self) -> bool {
@@ -366,11 +366,11 @@ impl Map {
         self.meaning(f, FALSE).and_then(Meaning::from_name)
     }
 
-    /// What the last matching entry of the form `error:*WORDS*` says.
-    fn meaning_of_part(&self, error: &Value) -> Option<&str> {
+    /// What the last matching entry of the form `FIELD:*WORDS*` says.
+    fn meaning_of_part(&self, field: &str, error: &Value) -> Option<&str> {
         self.words.iter().rev().find_map(|entry| {
             let phrase = entry.word.strip_prefix(ANY)?.strip_suffix(ANY)?;
-            (entry.field == "error" && ErrorText::of(error).has(phrase)).then_some(&*entry.meaning)
+            (entry.field == field && ErrorText::of(error).has(phrase)).then_some(&*entry.meaning)
         })
     }
 
@@ -383,7 +383,7 @@ impl Map {
         };
         let mut entries = self.words.iter();
         entries.any(|it| [ANY, &word_of(error)].contains(&&*it.word) && is_error(&it.field))
-            || self.meaning_of_part(error).is_some()
+            || self.meaning_of_part("error", error).is_some()
     }
 
     pub(crate) fn is_void(&self, f: &str) -> bool {
@@ -413,12 +413,15 @@ impl Map {
                 Value::List(_) | Value::Set(_) | Value::Packed(_) if !self.names_collection() => {
                     None
                 }
-                result => self.meaning("result", &entry_for(result)),
+                result => self.meaning("result", &entry_for(result)).or_else(|| {
+                    let is_open = Usage::of(&op.f) != Some(Usage::Reads) && may_be_error(result);
+                    is_open.then(|| self.meaning_of_part("result", result))?
+                }),
             },
             (OpType::Fail | OpType::Info, Some(error)) => {
                 let exact = self.meaning("error", &word_of(error));
                 let fits = |it: &&str| *it != "absent" || Usage::of(&op.f) == Some(Usage::Reads);
-                exact.or_else(|| self.meaning_of_part(error).filter(fits))
+                exact.or_else(|| self.meaning_of_part("error", error).filter(fits))
             }
             _ => None,
         };
@@ -434,7 +437,7 @@ impl Map {
     /// The outcome that an entry gives an update which has both the type `ok` and an error.
     fn overrules(&self, op: &Op, error: &Value) -> Option<&str> {
         let exact = self.meaning("error", &word_of(error));
-        let said = exact.or_else(|| self.meaning_of_part(error));
+        let said = exact.or_else(|| self.meaning_of_part("error", error));
         said.filter(|name| {
             ["fail", "info"].contains(name) && Usage::of(&op.f) != Some(Usage::Reads)
         })

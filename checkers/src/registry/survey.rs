@@ -369,12 +369,21 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
     let has_writes = values(OpType::Invoke, Usage::Writes).any(|value| !value.is_nil());
     has_writes && are_plain(Usage::Writes) && values(OpType::Ok, Usage::Reads).any(may_wrap)
         || are_plain(Usage::Updates) && values(OpType::Ok, Usage::Updates).any(is_object)
-        || [Usage::Writes, Usage::Swaps, Usage::Tries]
-            .into_iter()
-            .any(|usage| {
-                !values(OpType::Invoke, usage).any(may_tell_outcome)
-                    && values(OpType::Ok, usage).any(may_tell_outcome)
-            })
+        || may_wrap_outcomes(calls)
+}
+
+/// Whether an update answers an object that may say how it ended, and no client sends such a one.
+fn may_wrap_outcomes(calls: &[&Op]) -> bool {
+    let has_object = |kind| {
+        calls.iter().any(|op| {
+            let is_update = matches!(
+                Usage::of(&op.f),
+                Some(Usage::Writes | Usage::Swaps | Usage::Tries)
+            );
+            op.kind == kind && is_update && op.f != "txn" && may_tell_outcome(&op.value)
+        })
+    };
+    has_object(OpType::Ok) && !has_object(OpType::Invoke)
 }
 
 #[inline(never)]

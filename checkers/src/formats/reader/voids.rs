@@ -33,17 +33,18 @@ impl Voids {
 
     /// Whether only later events can tell if this one is a refusal.
     pub fn needs_hindsight(&self, op: &Op, map: &Map) -> bool {
-        is_void_update(op, map) && is_false(op) && !self.may_be_refusal(op)
+        is_void_update(op, map) && is_false(op) && !self.tells_outcome(op)
     }
 
-    fn may_be_refusal(&self, op: &Op) -> bool {
-        let is_write = Usage::of(&op.f) == Some(Usage::Writes);
-        is_false(op) && (is_write || self.with_results.contains(&*op.f))
-            || is_words(result_in(op))
-            || may_tell_outcome(result_in(op))
+    fn tells_outcome(&self, op: &Op) -> bool {
+        match result_in(op) {
+            Value::Bool(_) if Usage::of(&op.f) == Some(Usage::Writes) => true,
+            Value::Bool(false) => self.with_results.contains(&*op.f),
+            result => is_words(result) || may_tell_outcome(result),
+        }
     }
 
-    /// Makes a successful update repeat its argument, unless it may have been refused.
+    /// Makes a successful update repeat its argument, unless its result may tell its outcome.
     pub fn drop_result(&mut self, op: &mut Op, map: &Map) {
         if !is_void_update(op, map) {
             return;
@@ -54,7 +55,7 @@ impl Voids {
         }
         if let Some(argument) = self.arguments.remove(&op.process)
             && op.kind == OpType::Ok
-            && !self.may_be_refusal(op)
+            && !self.tells_outcome(op)
         {
             op.value = argument;
         }

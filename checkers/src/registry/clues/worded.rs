@@ -1,9 +1,12 @@
 //! Collects the words that updates answer where no checker reads them. Such a word may be an error
 //! if it reads like one, or if other calls of its function answer a success in another form.
 
+use rustc_hash::FxHashSet;
+
 use super::payload;
 use crate::formats::Map;
-use crate::formats::lexicon::{self, Meaning, Usage};
+use crate::formats::hints::ErrorText;
+use crate::formats::lexicon::{self, Meaning};
 use crate::formats::map::word_of;
 use crate::formats::unused::is_words;
 use crate::registry::alternative::Alternative;
@@ -16,7 +19,7 @@ const WORDS_MAX: usize = 64;
 pub(super) struct Worded {
     /// Each word with the function that answered it.
     answers: Vec<(String, Value)>,
-    /// If clients write words, an answer may be a stored value.
+    /// If clients write words, most answers repeat them. Only the sample can tell which do not.
     has_written_words: bool,
 }
 
@@ -25,20 +28,31 @@ fn reads_like_error(word: &Value) -> bool {
     matches!(Meaning::of(&text), Some(Meaning::Fail | Meaning::Info)) || lexicon::is_trouble(&text)
 }
 
+fn is_success(answer: &Value) -> bool {
+    answer.as_name().and_then(Meaning::of) == Some(Meaning::Ok)
+}
+
+/// How a map names an answer. A sentence with a number in it stands for all that are like it.
+fn entry(answer: &Value) -> Value {
+    let has_number = word_of(answer).contains(|letter: char| letter.is_ascii_digit());
+    let gist = has_number.then(|| ErrorText::of(answer).gist()).flatten();
+    gist.map_or_else(|| answer.clone(), |gist| Value::str(&format!("*{gist}*")))
+}
+
 impl Worded {
     /// Notes a text in the invocation or the success of a call that is no read.
     pub fn see(&mut self, op: &Op, text: &Value) {
-        if self.has_written_words && op.kind == OpType::Invoke || !is_words(text) {
+        let is_asked = op.kind == OpType::Invoke;
+        if self.has_written_words && is_asked || !is_words(text) {
             return;
         }
-        self.has_written_words |= op.kind == OpType::Invoke;
-        let is_known = |(f, word): &(String, Value)| *f == op.f && word == text;
-        if op.kind == OpType::Ok
-            && self.answers.len() < WORDS_MAX
-            && (!self.has_written_words || reads_like_error(text))
-            && !self.answers.iter().any(is_known)
-        {
-            self.answers.push((op.f.to_string(), text.clone()));
+        self.has_written_words |= is_asked;
+        let is_open = !is_asked && self.answers.len() < WORDS_MAX;
+        if is_open && (!self.has_written_words || reads_like_error(text)) {
+            let answer = (op.f.to_string(), entry(text));
+            if !self.answers.contains(&answer) {
+                self.answers.push(answer);
+            }
         }
     }
 
@@ -49,28 +63,34 @@ impl Worded {
         understood: &Understood,
         map: &Map,
     ) -> Option<Alternative> {
-        let values = |kind| sample.iter().filter(move |op| op.kind == kind);
-        let is_success =
-            |answer: &Value| answer.as_name().and_then(Meaning::of) == Some(Meaning::Ok);
-        let has_other_form = |f: &str| {
-            let mut answers =
-                (values(OpType::Ok).filter(|op| op.f == f)).map(|op| payload(&op.value));
-            answers.any(|answer| !is_words(answer) || is_success(answer))
-        };
         let is_unread = |f: &str| {
             let ours = understood.words.function(f);
             understood.model.ignores_answers(ours) || ["acquire", "release"].contains(&ours)
         };
-        let is_open = |(f, word): &&(String, Value)| {
-            let guessed = understood.words.answers.results.as_ref();
+        let mut stored = FxHashSet::default();
+        let mut with_other_form = FxHashSet::default();
+        let mut answers = Vec::from_iter(self.answers.iter().map(|(f, word)| (&**f, word)));
+        for op in sample {
+            let value = payload(&op.value);
+            if op.kind == OpType::Invoke || !is_unread(&op.f) {
+                stored.extend(value.as_name());
+            } else if op.kind == OpType::Ok && is_words(value) && !is_success(value) {
+                answers.push((&op.f, value));
+            } else if op.kind == OpType::Ok {
+                with_other_form.insert(&*op.f);
+            }
+        }
+        let guessed = understood.words.answers.results.as_ref();
+        let is_open = |(f, word): &(&str, &Value)| {
+            let text = word_of(word);
             is_unread(f)
-                && Usage::of(f) != Some(Usage::Reads)
                 && !is_success(word)
-                && guessed.is_none_or(|guessed| guessed.meaning("result", &word_of(word)).is_none())
-                && !values(OpType::Invoke).any(|op| payload(&op.value) == word)
-                && (reads_like_error(word) || has_other_form(f))
+                && !stored.contains(&*text)
+                && guessed.is_none_or(|guessed| guessed.meaning("result", &text).is_none())
+                && (with_other_form.contains(f) || reads_like_error(word))
         };
-        let words = self.answers.iter().filter(is_open).map(|(_, word)| word);
-        Alternative::of_errors(words, map).filter(|_| !understood.has_ends_alone)
+        let open = answers.into_iter().filter(is_open);
+        let entries = Vec::from_iter(open.map(|(_, word)| entry(word)));
+        Alternative::of_errors(&entries, map).filter(|_| !understood.has_ends_alone)
     }
 }
