@@ -38,7 +38,7 @@ fn history(f: &'static str, [success, refusal]: [Value; 2], is_broken: bool) -> 
 }
 
 /// The verdict after a user who knows the store has passed each of `truths` that is advised.
-fn verdict_as_advised(text: &str, first: &str, truths: &[String]) -> Result<Validity, String> {
+pub fn verdict_as_advised(text: &str, first: &str, truths: &[String]) -> Result<Validity, String> {
     let mut entries = vec![first];
     loop {
         let reason = match analysed(text, None, &entries.join(",")) {
@@ -89,7 +89,7 @@ fn errors_are_found_after_the_first_events_too() {
     let errors = [r#""FULL""#, r#""not the leader""#];
     history.extend(errors.map(|error| (0, "incr", "null", error)));
     history.push((1, "read", "null", "600"));
-    let advice = "valid with --map 'result:FULL=info,result:not the leader=info'";
+    let advice = "valid with --map 'result:not the leader=info' --map 'result:FULL=info'";
     expect(&[], &events(&history), 2, advice);
 }
 
@@ -182,4 +182,64 @@ fn an_unknown_word_may_be_an_error_among_written_words_too() {
         (1, "get", "null", r#""apple""#),
     ]);
     expect(&[], &history, 2, "valid with --map 'result:FULL=info'");
+}
+
+#[test]
+fn a_word_among_objects_may_be_an_error() {
+    for (f, object) in [
+        ("get", json!({ "found": true, "value": 4 })),
+        ("delete", json!({ "deleted": true })),
+    ] {
+        let [.., history] = forms(&[
+            ("put", json!(4), Value::Null),
+            (f, Value::Null, json!("NOT_LEADER")),
+            (f, Value::Null, object),
+        ]);
+        expect(
+            &[],
+            &history,
+            2,
+            "valid with --map 'result:NOT_LEADER=info'",
+        );
+    }
+}
+
+#[test]
+fn a_swap_that_met_no_leader_has_compared_nothing() {
+    for (refusal, exit) in [("NOT_LEADER", 0), ("NOPE", 1)] {
+        let history = [
+            ("write", json!(2), json!(2)),
+            ("cas", json!([2, 4]), json!(refusal)),
+            ("read", Value::Null, json!(2)),
+        ];
+        let map = format!("result:{refusal}=fail");
+        for text in forms(&history) {
+            expect(&["--map", &map, "--failed-cas-informs"], &text, exit, "");
+        }
+    }
+}
+
+#[test]
+fn a_read_may_answer_an_error_too() {
+    let mut truths = vec!["result:NOT_LEADER=info".to_owned()];
+    for field in ["value", "value.1"] {
+        truths.extend([
+            format!("error={field}.error"),
+            format!("value={field}.value"),
+        ]);
+    }
+    for error in [
+        json!("NOT_LEADER"),
+        json!({ "error": "moved", "leader": "n2" }),
+    ] {
+        for (last, right) in [("pear", Validity::Valid), ("apple", Validity::Invalid)] {
+            let put = |value| ("put", json!(value), json!(value));
+            let get = |result| ("get", Value::Null, result);
+            let found = get(json!({ "value": last }));
+            for text in forms(&[put("apple"), put("pear"), get(error.clone()), found]) {
+                let verdict = verdict_as_advised(&text, "order=time", &truths);
+                assert_eq!(verdict, Ok(right), "{text}");
+            }
+        }
+    }
 }

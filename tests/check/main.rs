@@ -3,6 +3,7 @@
 mod advice;
 mod answered_errors;
 mod constants;
+mod documents;
 mod durations;
 mod evidence;
 mod forms;

@@ -364,3 +364,40 @@ fn a_previous_value_may_be_left_out_if_there_is_none() {
         expect(&[], &history, exit, "");
     }
 }
+
+#[test]
+fn the_value_of_a_lock_may_name_its_owner() {
+    let acquire = |process, value| (process, "acquire", value, value);
+    let (ann, bob) = (r#""ann""#, r#""bob""#);
+    let round = [acquire(0, ann), (0, "release", ann, ann)];
+    let private = [vec![acquire(1, bob)], round.repeat(4)].concat();
+    expect(
+        &[],
+        &events(&private),
+        2,
+        "a violation with --independent false",
+    );
+    let shared = [private, vec![acquire(1, ann)]].concat();
+    expect(&[], &events(&shared), 0, "valid");
+    let pairs = [acquire(0, r#"["a","ann"]"#), acquire(1, r#"["b","bob"]"#)];
+    expect(&[], &events(&pairs), 2, "valid with --independent true");
+}
+
+#[test]
+fn found_beside_a_total_is_no_answer() {
+    for (second, exit) in [(2, 0), (1, 1)] {
+        let call = |f, value| json!({ "op": f, "result": { "found": true, "value": value } });
+        let calls = [call("incr", 1), call("incr", second), call("get", 2)];
+        expect(&[], &with_all_fields(json!({}), &calls), exit, "");
+    }
+}
+
+#[test]
+fn a_result_may_stand_beside_a_pair_of_key_and_value() {
+    for (result, exit) in [(1, 0), (2, 1)] {
+        let answer = format!(r#"["x",null],"result":{result}"#);
+        let write = (0, "write", r#"["x",1]"#, r#"["x",1]"#);
+        let history = events(&[write, (1, "read", r#"["x",null]"#, &answer)]);
+        expect(&[], &history, exit, "");
+    }
+}

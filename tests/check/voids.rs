@@ -110,9 +110,17 @@ fn an_entry_for_false_overrules_void() {
 }
 
 #[test]
-fn numbers_that_are_taken_for_totals_name_the_option_that_ignores_them() {
-    for text in forms(&additions("add", [71, 72, 73].map(Value::from), 14)) {
-        expect(&[], &text, 1, "answer the new total; use --map 'void=add'");
+fn numbers_that_fit_no_sum_need_not_be_totals() {
+    for f in ["add", "incr"] {
+        for (answers, total, exit, says) in [
+            ([71, 72, 73], 14, 2, "valid with --map 'void="),
+            ([71, 72, 73], 10, 1, "VIOLATION"),
+            ([2, 6, 13], 14, 1, "answer the new total; use --map 'void="),
+        ] {
+            for text in forms(&additions(f, answers.map(Value::from), total)) {
+                expect(&[], &text, exit, says);
+            }
+        }
     }
 }
 

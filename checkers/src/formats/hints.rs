@@ -76,6 +76,11 @@ impl ErrorText {
         phrases.find(|phrase| self.0.contains(phrase) && self.has(phrase))
     }
 
+    /// Whether the error is about the cluster or the connection, and not about the data.
+    pub fn names_surroundings(&self) -> bool {
+        self.first_of(SURROUNDINGS).is_some()
+    }
+
     /// The words by which the error may say that a key does not exist.
     pub fn absence(&self) -> Option<&'static str> {
         self.first_of(ABSENCES)

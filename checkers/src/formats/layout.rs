@@ -12,6 +12,7 @@ mod clock;
 mod creations;
 mod damaged;
 mod data;
+mod documents;
 mod durations;
 mod failures;
 mod flags;
@@ -43,6 +44,8 @@ pub(super) use guesses::Guesses;
 pub(super) use refusal::Refusal;
 pub use table::FIELDS_MAX;
 
+use std::collections::VecDeque;
+
 use super::arrangement::{Arranged, Placed};
 use super::fields::split_tuple;
 use super::in_order::CALLS_MAX;
@@ -65,13 +68,16 @@ use sequence::{Event, Sequence};
 use table::{Part, Row, Table};
 use zeros::Zeros;
 
+/// A read may stand this many records before the first write of an object like its result.
+const RECORDS_AHEAD: usize = 256;
+
 /// Collects the records of a file.
 pub(super) struct Records {
     table: Table,
     /// The first record, as long as it is the only one. It may be an object around the history.
     first: Option<(Vec<(Value, Value)>, u64)>,
-    /// Whether some records are rows of a table, whose cells have no types.
-    pub has_cells: bool,
+    /// The records that are not yet in the table, with their lines.
+    waiting: VecDeque<(Vec<(Value, Value)>, u64)>,
 }
 
 impl Records {
@@ -79,8 +85,13 @@ impl Records {
         Records {
             table: Table::new(map),
             first: None,
-            has_cells: false,
+            waiting: VecDeque::new(),
         }
+    }
+
+    /// Says that the next records are rows of a table, whose cells have no types.
+    pub fn begin_cells(&mut self) {
+        self.table.has_cells = true;
     }
 
     /// Begins the next of several files.
@@ -98,13 +109,15 @@ impl Records {
                 self.add(members, line)?;
             }
         }
-        Ok(())
+        self.store(0)
     }
 
     pub fn push(&mut self, members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
         let first_row = self.table.parts.last().map_or(0, |part| part.first);
         match self.first.take() {
-            None if self.table.len() == first_row => self.first = Some((members, line)),
+            None if self.table.len() + self.waiting.len() == first_row => {
+                self.first = Some((members, line))
+            }
             first => {
                 for (members, line) in first.into_iter().chain([(members, line)]) {
                     self.add(members, line)?;
@@ -116,7 +129,23 @@ impl Records {
 
     fn add(&mut self, mut members: Vec<(Value, Value)>, line: u64) -> Settled<()> {
         shapes::reshape(&mut members, &self.table.map);
-        self.table.push(members, line);
+        self.table.foresee(&members);
+        self.waiting.push_back((members, line));
+        self.store(RECORDS_AHEAD)
+    }
+
+    /// Moves records into the table until only `kept` wait.
+    fn store(&mut self, kept: usize) -> Settled<()> {
+        while self.waiting.len() > kept
+            && let Some((members, line)) = self.waiting.pop_front()
+        {
+            self.table.push(members, line);
+            self.check_size(line)?;
+        }
+        Ok(())
+    }
+
+    fn check_size(&self, line: u64) -> Settled<()> {
         let (found, advice) = match () {
             () if self.table.len() > CALLS_MAX => (
                 format!("more than {CALLS_MAX} records"),
@@ -143,7 +172,7 @@ impl Records {
         options: ReadOptions,
         guesses: &mut Guesses,
     ) -> Settled<Option<Layout>> {
-        if self.has_cells {
+        if self.table.has_cells {
             self.table.find_whole_numbers();
         }
         let mut table = self.table;
@@ -201,7 +230,7 @@ impl Layout {
         creations::find((&table, &roles), &calls, &mut habits, guesses);
         (guesses.rivals).extend(creations::as_previous_values((&table, &roles), &calls));
         for (function, habits) in calls.functions.all.iter_mut().zip(&habits) {
-            if habits.may_answer_totals() {
+            if habits.may_repeat_totals() {
                 function.with_total(&table.map, guesses);
             }
         }
@@ -397,7 +426,13 @@ impl Layout {
             key: data.key(&call)?,
             // An error would leave open whether the store has compared the value.
             error: (is_end && may_have_error && call.outcome != Meaning::No)
-                .then(|| failures::error_of(fields, row).map(|(_, error)| error.clone()))
+                .then(|| {
+                    let error = failures::error_of(fields, row).map(|(_, error)| error);
+                    let is_swap = function.usage == Usage::Swaps && kind == OpType::Fail;
+                    error
+                        .or_else(|| failures::other_cause(fields, row).filter(|_| is_swap))
+                        .cloned()
+                })
                 .flatten(),
             ..Op::default()
         };

@@ -280,9 +280,7 @@ impl Map {
 
     /// Says that each value is `[key value]`.
     pub(crate) fn of_pairs() -> Map {
-        let mut map = Map::of_field(Role::Key, "value.0");
-        map.add(&Map::of_field(Role::Value, "value.1"));
-        map
+        Map::of_field(Role::Key, "value.0")
     }
 
     pub(crate) fn of_word(field: &str, word: &str, meaning: &str) -> Map {
@@ -351,6 +349,10 @@ impl Map {
     /// Whether values are where Jepsen has them, and no field holds a key.
     pub(crate) fn has_usual_value(&self) -> bool {
         self.fields.contains(&(Role::Value, "value".to_owned())) && !self.names(Role::Key)
+    }
+
+    pub(crate) fn has_result_field(&self) -> bool {
+        self.names(Role::Result)
     }
 
     pub(crate) fn has_applied_flag(&self) -> bool {
@@ -472,7 +474,11 @@ impl Map {
         };
         let reads = Usage::of(&op.f) == Some(Usage::Reads);
         if op.kind == OpType::Ok || reads {
-            *result_in_mut(op) = Value::Nil;
+            let result = std::mem::take(result_in_mut(op));
+            let is_swap = Usage::of(&op.f) == Some(Usage::Swaps);
+            if is_swap && op.error.is_none() && ErrorText::of(&result).names_surroundings() {
+                op.error = Some(result);
+            }
         }
         op.kind = match meaning {
             Meaning::Ok => OpType::Ok,

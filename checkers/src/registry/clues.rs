@@ -133,9 +133,7 @@ impl Clues {
             }
             Value::Int(0) => self.zero(op.kind == OpType::Invoke, is_read(&op.f)),
             value @ (Value::Int(-1) | Value::Str(_) | Value::Keyword(_) | Value::Symbol(_)) => {
-                if !is_read(&op.f) {
-                    self.worded.see(op, value);
-                }
+                self.worded.see(op, value, is_read(&op.f));
                 self.word(op, value);
             }
             Value::Bool(_) if op.kind == OpType::Invoke => self.has_written_booleans = true,
@@ -291,13 +289,8 @@ impl Clues {
         }
     }
 
-    /// The reading in which the words that updates answer are errors.
-    pub fn as_errors(
-        &self,
-        sample: &[Op],
-        understood: &Understood,
-        map: &Map,
-    ) -> Option<Alternative> {
+    /// The readings in which the words that calls answer are errors.
+    pub fn as_errors(&self, sample: &[Op], understood: &Understood, map: &Map) -> Vec<Alternative> {
         self.worded.as_errors(sample, understood, map)
     }
 

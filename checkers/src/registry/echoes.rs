@@ -233,7 +233,11 @@ impl Echoes {
         };
         let may_refuse_by_zero =
             |habit: &Habit| is_acquire(habit) && habit.has_zero && habit.others > 0;
-        let zero = Some(&Value::Int(0)).filter(|_| self.habits.iter().any(may_refuse_by_zero));
+        let zero = self
+            .habits
+            .iter()
+            .any(may_refuse_by_zero)
+            .then_some(&Value::Int(0));
         let habits = self.habits.iter().filter(has_only_counts);
         let of_zero = Alternative::of_errors(zero, map);
         habits.flat_map(both_ways).chain(of_zero).collect()

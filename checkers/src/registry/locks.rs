@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::alternative::{Alternative, Choice};
 use super::models::ModelKind;
 use super::quoted_numbers::number_in;
 use crate::formats::plain_name;
@@ -17,6 +18,8 @@ pub(super) struct Locks {
     are_echoed: bool,
     /// Results are maps, which may contain a fencing token.
     are_maps: bool,
+    /// No two clients use one name, so the names may be those of owners, or their tokens.
+    may_name_owners: bool,
 }
 
 /// Models in which an operation's value may be the lock's name. In other lock models, the value is
@@ -72,6 +75,7 @@ impl Locks {
             are_named,
             are_echoed,
             are_maps,
+            may_name_owners: are_named && independent.is_none() && has_private_values(ops),
         };
         let is_retaken =
             NOT_REENTRANT.contains(&model.name) && !are_named && has_double_acquire(ops);
@@ -82,6 +86,13 @@ impl Locks {
 
     pub fn are_named(self) -> bool {
         self.are_named
+    }
+
+    /// The reading in which all operations share one lock, if the names of locks were a guess.
+    pub fn as_one_lock(self) -> Option<Alternative> {
+        let [this, other] = [true, false].map(Choice::Independent);
+        let question = "whether the value of an operation names its lock, and not its owner";
+        (self.may_name_owners).then(|| Alternative::stricter(question, this, other))
     }
 
     /// Rewrites an operation into the form that the lock models expect.
@@ -116,5 +127,25 @@ fn values_name_owners(ops: &[Op]) -> bool {
         let name = op.value.to_string();
         let number = name.trim_matches(|c: char| !c.is_ascii_digit());
         client.is_some_and(|client| client == number)
+    })
+}
+
+/// Whether each value belongs to one client, which becomes a new process after an unknown outcome.
+fn has_private_values(ops: &[Op]) -> bool {
+    /// In fewer calls, it is no surprise that no two clients want one lock.
+    const ACQUIRES_MIN: usize = 5;
+    let acquires = ops
+        .iter()
+        .filter(|op| op.kind == OpType::Invoke && op.f == "acquire");
+    if acquires.count() < ACQUIRES_MIN {
+        return false;
+    }
+    let mut users = HashMap::new();
+    let mut ended = HashSet::new();
+    ops.iter().all(|op| {
+        ended.extend((op.kind == OpType::Info).then_some(&op.process));
+        let is_asked = op.kind == OpType::Invoke;
+        let before = is_asked.then(|| users.insert(op.value.identity(), &op.process));
+        (before.flatten()).is_none_or(|user| *user == op.process || ended.contains(user))
     })
 }

@@ -243,17 +243,22 @@ impl Survey {
             || keys.is_some_and(|(asked, answered)| asked != answered)
     }
 
-    /// The map that takes `[key value]` apart, if the results in such pairs may be wrapped.
-    /// `layout` is the map by which the file was read.
+    /// The map that takes `[key value]` apart, if the results in such pairs may be wrapped, or
+    /// stand beside them. `layout` is the map by which the file was read.
     #[doc(hidden)]
     pub fn map_for_pairs(&self, layout: Option<&Map>) -> Option<Map> {
         if !layout.is_none_or(Map::has_usual_value) {
             return None;
         }
         let calls = Sample::of(&self.sample).ops;
-        let has_object = |op: &&Op| matches!(op.value.as_items(), Some([_, Value::Map(_)]));
-        if !calls.iter().any(has_object) || keys::are_keyed(calls.iter().copied()) != Some(true) {
+        let are_keyed = keys::are_keyed(calls.iter().copied());
+        if are_keyed == Some(false) {
             return None;
+        }
+        let is_pair = |op: &&Op| matches!(op.value.as_items(), Some([_, _]));
+        let mut invocations = calls.iter().filter(|op| op.kind == OpType::Invoke);
+        if layout.is_some_and(Map::has_result_field) {
+            return (are_keyed == Some(true) && invocations.all(is_pair)).then(Map::of_pairs);
         }
         let unpaired = |op: &&Op| match op.value.as_items() {
             Some([_, value]) => Some(Op {
@@ -320,7 +325,7 @@ impl Survey {
             .extend(Alternative::of_errors(objects, map).filter(|_| is_register));
         replaced::conclude(&self.sample, &mut understood, map);
         let of_words = self.clues.as_errors(&self.sample, &understood, map);
-        understood.alternatives.extend(of_words);
+        understood.alternatives.splice(0..0, of_words);
         self.echoes.conclude(&mut understood, map);
         let mut of_locks = self.echoes.of_locks(&understood, map);
         of_locks.retain(|open| asked.model.is_none() || !matches!(open.this, Choice::Model(_)));
@@ -352,7 +357,8 @@ fn may_omit_false(calls: &[&Op]) -> bool {
     })
 }
 
-/// Whether answers may be wrapped, although clients send only numbers and plain texts.
+/// Whether answers may be wrapped: clients send only numbers and plain texts, or an answer has what
+/// one of them has sent as a member.
 fn may_wrap_results(calls: &[&Op]) -> bool {
     let values = |kind, usage| {
         let is_wanted = move |op: &&&Op| op.kind == kind && Usage::of(&op.f) == Some(usage);
@@ -366,9 +372,20 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
     // In Jepsen's events, a list is a set of rows or what a drain has found.
     let may_wrap = |value: &Value| is_wrapper(value) && value.as_items().is_none();
     let are_plain = |usage| !values(OpType::Invoke, usage).any(is_wrapper);
+    let wraps_document = |answer: &Value| {
+        let is_written = |member| {
+            is_wrapper(member) && values(OpType::Invoke, Usage::Writes).any(|own| own == member)
+        };
+        matches!(answer, Value::Map(parts) if parts.iter().any(|(_, part)| is_written(part)))
+    };
+    let has_updates = values(OpType::Invoke, Usage::Updates).next().is_some();
     let has_writes = values(OpType::Invoke, Usage::Writes).any(|value| !value.is_nil());
     has_writes && are_plain(Usage::Writes) && values(OpType::Ok, Usage::Reads).any(may_wrap)
         || are_plain(Usage::Updates) && values(OpType::Ok, Usage::Updates).any(is_object)
+        || has_updates
+            && are_plain(Usage::Updates)
+            && values(OpType::Ok, Usage::Reads).any(is_object)
+        || values(OpType::Ok, Usage::Reads).any(wraps_document)
         || may_wrap_outcomes(calls)
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::alternative::{Alternative, Choice};
+use crate::check::keys;
 use crate::{Op, OpType, Value};
 
 /// Whether a function of a model changes a counter.
@@ -38,6 +39,41 @@ pub(super) fn answering(ops: &[Op]) -> BTreeSet<&str> {
     };
     let others = updates(ops).into_iter().filter(is_other);
     others.map(|(f, ..)| f).collect()
+}
+
+/// Whether there are reads, but hardly any number shows the answers of updates to be totals. They
+/// may then be other numbers, such as positions in a log.
+pub(super) fn seldom_fit(ops: &[Op]) -> bool {
+    /// Concurrent updates make many numbers of a correct counter differ.
+    const NUMBERS_PER_MATCH_MAX: usize = 4;
+    // Each counter has the sum of its amounts, and its latest answer.
+    let mut counters: HashMap<String, (i64, Option<i64>)> = HashMap::new();
+    let mut amounts = HashMap::new();
+    let (mut has_reads, mut numbers, mut matches) = (false, 0, 0);
+    for op in ops {
+        if op.kind == OpType::Invoke {
+            amounts.insert(&op.process, op.value.as_int().unwrap_or(1));
+        }
+        let Some(number) = op.value.as_int().filter(|_| op.kind == OpType::Ok) else {
+            continue;
+        };
+        let (sum, latest) = counters.entry(keys::of(op).identity()).or_default();
+        let is_match = if counts(&op.f) {
+            let sign = if op.f == "decrement" { -1 } else { 1 };
+            let amount = amounts
+                .get(&op.process)
+                .map_or(0, |amount| amount.wrapping_mul(sign));
+            let before = std::mem::replace(sum, sum.wrapping_add(amount));
+            *latest = Some(number);
+            number == before || number == *sum
+        } else {
+            has_reads = true;
+            *latest == Some(number)
+        };
+        numbers += 1;
+        matches += usize::from(is_match);
+    }
+    has_reads && numbers > NUMBERS_PER_MATCH_MAX * matches
 }
 
 /// The reading in which a counter starts at 0, and its first update was lost or repeated.

@@ -14,7 +14,7 @@ use super::totals::{self, Pairs};
 use super::words::{self, MappedFunction, Words};
 use crate::check::keys::{self, Separator};
 use crate::check::suite::Prefix;
-use crate::formats::{Rival, swaps};
+use crate::formats::{Map, Rival, swaps};
 use crate::history::events::says_sessions_only;
 use crate::invariants::{dumps, lock_safety};
 use crate::linearizable::expiring::{self, Tolerance};
@@ -163,12 +163,12 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
     let (init, note) = held.unzip();
     of_counters.extend(init.as_ref().and_then(|it| totals::from_zero(it, &ours)));
     notes.extend(note);
-    let may_have_keys = (model.has_keys() || model.judged == Judged::Sets) && are_pairs(&ours);
+    let may_have_keys = may_have_keys(model) && are_pairs(&ours);
     let is_keyed_open = asked.independent.or(hint).or(named).is_none() && may_have_keys;
     let is_text_open = !is_asked && texts == QuotedNumbers::Some;
     let pairs = is_keyed_open.then_some(is_keyed);
     let mut alternatives = alternatives(pairs, is_text_open, (model, choice.other));
-    alternatives.append(&mut of_counters);
+    alternatives.extend(of_counters.into_iter().chain(words.locks.as_one_lock()));
     Ok(Understood {
         alternatives,
         model,
@@ -180,6 +180,10 @@ fn read(ops: &[Op], asked: Asked) -> Result<Understood, String> {
         init,
         notes,
     })
+}
+
+fn may_have_keys(model: &ModelKind) -> bool {
+    model.has_keys() || model.judged == Judged::Sets || model.functions == lock_safety::FUNCTIONS
 }
 
 fn said(words: &Words, seen: &Sample<'_>) -> Vec<Op> {
@@ -315,7 +319,10 @@ fn seem_keyed(model: &ModelKind, ops: &[Op]) -> bool {
 /// answer the previous total instead.
 fn count_totals(words: &mut Words, ops: &[Op], notes: &mut Vec<String>) -> Vec<Alternative> {
     let mut others = Vec::new();
-    for f in totals::answering(ops) {
+    let (mut judged, mut void) = (Map::default(), Map::default());
+    let mut answering = Vec::from_iter(totals::answering(ops));
+    answering.sort_by_key(|f| *f == "decrement");
+    for f in answering {
         let is_negative = f == "decrement";
         let total = MappedFunction {
             name: "add-and-get",
@@ -329,9 +336,17 @@ fn count_totals(words: &mut Words, ops: &[Op], notes: &mut Vec<String>) -> Vec<A
         words.functions.retain(|(_, ours)| ours.name != f);
         for name in names {
             notes.push(Rival::note_on_totals(&name));
-            others.push(Rival::of_previous_total(&name, is_negative).into());
+            let previous = Rival::of_previous_total(&name, is_negative);
+            judged.add(&previous.this);
+            void.add(&Map::of_void(&name));
+            others.push(previous.into());
             words.functions.push((name, total));
         }
+    }
+    if !others.is_empty() && totals::seldom_fit(ops) {
+        let [this, other] = [judged, void].map(Choice::Map);
+        let question = "whether the numbers that updates answer are totals";
+        others.push(Alternative::milder(question, this, other));
     }
     others
 }

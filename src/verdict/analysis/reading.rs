@@ -149,7 +149,7 @@ pub(super) fn settle<'a>(
         let mut reader = choices.open(source, request)?;
         let mut survey = Survey::default();
         let first = first_pass(&mut reader, &mut survey, (source, request), &choices);
-        let may_unwrap = reader.has_named_fields()
+        let may_unwrap = (reader.has_named_fields() || reader.layout().is_some())
             && (choices.asked.model).is_none_or(|model| !model.functions.is_empty());
         let needs_layout =
             may_unwrap && (survey.needs_layout() || survey.may_be_calls(reader.ignored_times()));

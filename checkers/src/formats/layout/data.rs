@@ -14,6 +14,7 @@ use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::swaps;
+use crate::formats::unused::is_words;
 use crate::history::Value;
 
 pub(super) struct Data<'a> {
@@ -270,6 +271,7 @@ impl Data<'_> {
         let mut result = self.field(row, Role::Result)?;
         if is_shared
             && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
+            && !self.wraps_result(call, row)
         {
             result = self.field(row, Role::Value)?.or(result);
         }
@@ -368,7 +370,13 @@ impl Data<'_> {
     /// The flag that answers a call, if its function has one.
     pub fn flag(&self, call: &Call) -> Option<bool> {
         let column = self.habits[call.f as usize].flag?;
-        let cell = self.table.cell(call.answered()?, column);
+        let row = call.answered()?;
+        // A word in place of the object around the flag may be an error.
+        let mut around = self.table.lineage(column).skip(1);
+        if around.any(|at| self.table.cell(row, at).is_some_and(is_words)) {
+            return None;
+        }
+        let cell = self.table.cell(row, column);
         let has_data = || {
             self.usage(call) == Usage::Reads
                 && self

@@ -31,6 +31,16 @@ pub(super) fn error_of<'t>(
     errors.find(|(_, error)| !lexicon::is_no_error(error))
 }
 
+/// A status or a result such as `NOT_LEADER`, which says that no value was compared.
+pub(super) fn other_cause<'t>((table, roles): (&'t Table, &Roles), row: Row) -> Option<&'t Value> {
+    let fields = [Role::Status, Role::Result].map(|role| roles.all(role));
+    let mut words = fields
+        .into_iter()
+        .flatten()
+        .filter_map(|at| table.cell(row, *at));
+    words.find(|word| ErrorText::of(word).names_surroundings())
+}
+
 /// The readings in which a failure took effect, and in which an error had none.
 pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Said]) -> Vec<Rival> {
     let (mut failures, mut refusals) = (Unclear::default(), Unclear::default());

@@ -61,6 +61,13 @@ pub(super) fn assign(
                 file.of_update((function, habits), &of_role(Role::Applied), guesses)
             }
             Usage::Updates | Usage::Other => {
+                // Beside a total, `found` only says that there is one.
+                let has_totals = lexicon::may_count(&function.name)
+                    && habits.may_answer_totals()
+                    && !function.may_change_nothing(file.functions);
+                let flags = flags
+                    .iter()
+                    .filter(|flag| !has_totals || flag.role != Role::Found);
                 file.of_update((function, habits), &Vec::from_iter(flags), guesses)
             }
         };

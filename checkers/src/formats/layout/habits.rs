@@ -65,7 +65,12 @@ impl Habits {
     }
 
     pub fn may_answer_totals(&self) -> bool {
-        self.numbers > self.echoes || (1..ECHOES_MIN).contains(&self.echoes)
+        self.numbers > self.echoes || self.may_repeat_totals()
+    }
+
+    /// Whether the few numbers that it answers equal their amounts, perhaps by chance.
+    pub fn may_repeat_totals(&self) -> bool {
+        self.numbers == self.echoes && (1..ECHOES_MIN).contains(&self.echoes)
     }
 }
 

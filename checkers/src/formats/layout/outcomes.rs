@@ -16,7 +16,7 @@ use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
-use crate::formats::map::{ANY, CREATED, Map, Rival, word_of};
+use crate::formats::map::{ANY, CREATED, Map, Rival, result_of, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
 
@@ -78,7 +78,10 @@ fn find_statuses_in_results(table: &Table, roles: &mut Roles, calls: &Calls) {
                     .filter(|call| !reads(call))
                     .filter_map(Call::asked);
                 answers.any(|row| table.cell(row, column) == Some(word))
-                    && asked.all(|row| roles.cell(table, row, Role::Value) != Some(word))
+                    && asked.all(|row| {
+                        let sent = roles.cell(table, row, Role::Value);
+                        sent.is_none_or(|sent| result_of(sent, true) != word)
+                    })
             });
         if is_status {
             roles.give(column, Role::Status);

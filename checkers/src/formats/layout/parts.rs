@@ -12,10 +12,20 @@ pub(super) const ITEMS_MAX: usize = 2;
 /// Parts that lie deeper are not listed.
 const LEVELS_MAX: usize = 4;
 
-/// A number, flag or text inside a field, by its path.
+/// A number, flag or text inside a field, by its path. A member such as `value` may also be null.
 pub(super) struct Part {
     pub path: String,
     pub value: Value,
+}
+
+impl Part {
+    pub fn name(&self) -> &str {
+        last_name(&self.path)
+    }
+}
+
+fn last_name(path: &str) -> &str {
+    path.rsplit('.').next().unwrap_or_default()
 }
 
 /// The parts of a field. There are none if it holds a plain value.
@@ -41,7 +51,8 @@ pub(super) fn of(table: &Table, row: Row, column: Col) -> Vec<Part> {
                     enter(&at.to_string(), item);
                 }
             }
-            Value::Nil | Value::List(_) | Value::Packed(_) => {}
+            Value::Nil if !Role::Value.fits(last_name(path)) => {}
+            Value::List(_) | Value::Packed(_) => {}
             _ if level == 0 => {}
             _ => parts.push(Part {
                 path: path.to_owned(),

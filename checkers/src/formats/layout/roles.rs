@@ -268,7 +268,7 @@ impl Roles {
             let is_result = column.has_parts && Role::Result.fits(&column.name);
             if is_result
                 && self.of[at].is_none()
-                && parts.all(|part| members.contains(&&*part.name))
+                && parts.all(|part| members.contains(&&*part.name) && !table.has_documents(part))
             {
                 self.give(at, Role::Result);
             }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
 
+use super::documents::{self, Documents};
 use crate::formats::csv;
 use crate::formats::lexicon::{Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
@@ -44,8 +45,8 @@ pub(super) struct Column {
     is_data: bool,
     /// Whether the map refers to items of this field by their position.
     has_items: bool,
-    /// Whether the map refers to parts of this field, so that a text in it may hold them.
-    is_opened: bool,
+    /// The members of this field that the map refers to. A text in it may hold them.
+    named_members: Vec<String>,
 }
 
 impl Column {
@@ -76,6 +77,11 @@ pub(in crate::formats) struct Table {
     /// Starts with nil and the small integers.
     values: Vec<Value>,
     texts: FxHashMap<Text, u32>,
+    /// The objects that clients write, and those that they write as JSON in a text.
+    documents: Documents,
+    texts_of_documents: Documents,
+    /// Whether some records are rows of a table, whose cells have no types.
+    pub has_cells: bool,
     pub(super) map: Map,
     /// Empty unless several files were joined.
     pub(super) parts: Vec<Part>,
@@ -103,6 +109,9 @@ impl Table {
             rows: Vec::new(),
             values: [Value::Nil].into_iter().chain(small).collect(),
             texts: FxHashMap::default(),
+            documents: Documents::default(),
+            texts_of_documents: Documents::default(),
+            has_cells: false,
             map: map.clone(),
             parts: Vec::new(),
         }
@@ -116,6 +125,34 @@ impl Table {
         self.columns.len() > FIELDS_MAX || self.values.len() > (u32::MAX / 2) as usize
     }
 
+    /// Notes what a record writes. It is pushed later.
+    pub fn foresee(&mut self, members: &[(Value, Value)]) {
+        let Some(written) = documents::written(members) else {
+            return;
+        };
+        match written.as_name().and_then(opened) {
+            Some(object) => self.texts_of_documents.add(&object),
+            None => self.documents.add(written),
+        }
+    }
+
+    /// Whether the map names a member of this object.
+    fn is_taken_apart(&self, column: Col, object: &Value) -> bool {
+        let named = &self.columns[column].named_members;
+        let is_named = |name: &str| named.iter().any(|asked| is_same(asked, name));
+        matches!(object, Value::Map(members)
+            if members.iter().any(|(name, _)| name.as_name().is_some_and(is_named)))
+    }
+
+    /// The object or list in a text, if the map refers to its parts or clients write such objects.
+    fn inside(&self, column: Col, text: &str) -> Option<Value> {
+        let is_named = !self.columns[column].named_members.is_empty();
+        let inside =
+            (is_named || self.has_cells && text.starts_with('{')).then(|| opened(text))??;
+        let is_text = self.texts_of_documents.has(&inside) && !self.is_taken_apart(column, &inside);
+        (is_named && !is_text || self.has_cells && self.documents.has(&inside)).then_some(inside)
+    }
+
     pub fn push(&mut self, members: Vec<(Value, Value)>, line: u64) {
         self.add_members(None, members, 0);
         self.rows.push((self.cells.len(), line));
@@ -127,8 +164,10 @@ impl Table {
             let Column {
                 is_data, has_items, ..
             } = self.columns[column];
-            let text = value.as_name().filter(|_| self.columns[column].is_opened);
-            let value = text.and_then(opened).unwrap_or(value);
+            let inside = value.as_name().and_then(|text| self.inside(column, text));
+            let value = inside.unwrap_or(value);
+            let is_data =
+                is_data || self.documents.has(&value) && !self.is_taken_apart(column, &value);
             match value {
                 Value::Map(_) if Written::of(&value).is_some() => self.add_cell(column, value),
                 Value::Map(mut parts) if !is_data && level < LEVELS_MAX && are_fields(&parts) => {
@@ -190,15 +229,11 @@ impl Table {
             let above = parent.map(|parent| format!("{}.", self.columns[parent].path));
             let path = above.unwrap_or_default() + &name;
             let asked = || self.map.fields.iter().map(|(_, field)| field);
-            let inside =
-                |field: &str| Some(field.strip_prefix(&path)?.strip_prefix('.')?.to_owned());
-            let parts: Vec<String> = asked().filter_map(|field| inside(field)).collect();
-            let is_item = |part: &String| {
-                let mut steps = part.split('.');
-                steps
-                    .next()
-                    .is_some_and(|step| step.parse::<usize>().is_ok())
+            let inside = |field: &str| {
+                let rest = field.strip_prefix(&path)?.strip_prefix('.')?;
+                rest.split('.').next().map(str::to_owned)
             };
+            let parts: Vec<String> = asked().filter_map(|field| inside(field)).collect();
             let is_data = ["value", "val", "v", "key"].contains(&&*plain(&name))
                 || [Role::Old, Role::New, Role::Error]
                     .iter()
@@ -206,8 +241,8 @@ impl Table {
                 || asked().any(|field| is_same(field, &path));
             self.columns.push(Column {
                 is_data: is_data && parts.is_empty(),
-                has_items: parts.iter().any(is_item),
-                is_opened: !parts.is_empty(),
+                has_items: parts.iter().any(|part| part.parse::<usize>().is_ok()),
+                named_members: parts,
                 path,
                 name: name.to_string(),
                 parent,
@@ -365,6 +400,11 @@ impl Table {
         let paths = || self.columns.iter().map(|column| &column.path);
         let exact = paths().position(|path| path == asked);
         exact.or_else(|| paths().position(|path| is_same(asked, path)))
+    }
+
+    /// Whether the field holds an object that clients write.
+    pub(super) fn has_documents(&self, column: &Column) -> bool {
+        column.words.iter().any(|word| self.documents.has(word))
     }
 
     pub(super) fn line(&self, row: Row) -> u64 {

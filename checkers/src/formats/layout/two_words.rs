@@ -4,25 +4,16 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rustc_hash::FxHashSet;
-
 use super::calls::Calls;
 use super::data::Data;
 use super::table::{Col, opened};
-use crate::formats::lexicon::{self, Meaning, Usage};
+use super::wrapped;
+use crate::formats::lexicon::{self, Meaning};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
 
 pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     // An answer may repeat the element, or be the value that a removal has found.
-    let sent = LazyCell::new(|| {
-        let values = calls
-            .all
-            .iter()
-            .filter(|call| data.usage(call) != Usage::Reads);
-        let values =
-            values.filter_map(|call| data.stored(call).or_else(|| data.argument(call).ok()));
-        FxHashSet::from_iter(values.map(|value| value.identity()))
-    });
+    let sent = LazyCell::new(|| wrapped::written(data, calls));
     let mut words = BTreeMap::<(usize, Col), BTreeSet<String>>::new();
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let f = call.f as usize;

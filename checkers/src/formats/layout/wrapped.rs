@@ -1,5 +1,9 @@
 //! Notices that an answer may be an object, a list or a text around its result.
 
+use std::cell::LazyCell;
+
+use rustc_hash::FxHashSet;
+
 use super::calls::{Call, Calls};
 use super::data::Data;
 use super::parts::{self, ITEMS_MAX, Part, unwrapping};
@@ -23,6 +27,22 @@ pub(super) fn stores_plain_values(data: &Data, calls: &Calls) -> bool {
     })
 }
 
+impl Data<'_> {
+    fn has_role(&self, path: &str) -> bool {
+        let column = self.table.find(path);
+        column.is_some_and(|at| self.roles.of(at).is_some())
+    }
+
+    /// Whether the value of a read's completion is an object around the field of results.
+    pub fn wraps_result(&self, call: &Call, row: Row) -> bool {
+        let is_wrapper =
+            |at: Col| self.roles.of(at) == Some(Role::Value) && self.table.cell(row, at).is_none();
+        let mut results = self.roles.all(Role::Result).iter();
+        self.usage(call) == Usage::Reads
+            && results.any(|at| self.table.lineage(*at).any(is_wrapper))
+    }
+}
+
 /// The readings in which one part of an answer is its result.
 pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     let functions = &calls.functions.all;
@@ -40,6 +60,7 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     let may_collect = data.roles.are_standard
         || updates.any(|function| !function.removes())
         || answers.any(has_long_lists);
+    let written = LazyCell::new(|| written(data, calls));
     let mut rivals: Vec<Rival> = Vec::new();
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let Some(row) = call.answered() else {
@@ -53,7 +74,8 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             let found = match data.usage(call) {
                 Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
                 Usage::Reads if stores_plain_values => of_read(data, row, column),
-                Usage::Reads | Usage::Other => Vec::new(),
+                Usage::Reads => Vec::from_iter(of_document(data, row, column, &written)),
+                Usage::Other => Vec::new(),
                 _ if functions[call.f as usize].name == "txn" => Vec::new(),
                 _ => of_update(data, call, row, column),
             };
@@ -67,6 +89,35 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     rivals
 }
 
+/// The identities of the values that clients have sent.
+pub(super) fn written(data: &Data, calls: &Calls) -> FxHashSet<String> {
+    let updates = calls
+        .all
+        .iter()
+        .filter(|call| data.usage(call) != Usage::Reads);
+    let values = updates.filter_map(|call| data.stored(call).or_else(|| data.argument(call).ok()));
+    values.map(|value| value.identity()).collect()
+}
+
+/// The reading in which a read returns only the member of its answer that a client has written.
+fn of_document(data: &Data, row: Row, column: Col, written: &FxHashSet<String>) -> Option<Rival> {
+    let (role, path) = (data.roles.of(column)?, &data.table.columns[column].path);
+    let answer = data.table.whole(row, column)?;
+    let Value::Map(members) = &*answer else {
+        return None;
+    };
+    let is_written = |value: &Value| !value.is_nil() && written.contains(&value.identity());
+    let (name, _) = members.iter().find(|(_, member)| is_written(member))?;
+    let member = format!("{path}.{}", name.as_name()?);
+    let is_named = data.table.map.fields.contains(&(role, path.clone()));
+    (!is_written(&answer) && !data.has_role(&member) && !is_named).then(|| Rival {
+        question: format!("whether a read returns all of `{path}`, or only `{member}`"),
+        this: Map::of_field(role, path),
+        other: Map::of_field(Role::Result, &member),
+        is_stricter: false,
+    })
+}
+
 fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
     let role = data.roles.of(column).unwrap_or(Role::Result);
     let path = &data.table.columns[column].path;
@@ -74,6 +125,14 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
         return Vec::new();
     }
     let parts = parts::of(data.table, row, column);
+    let is_error = |part: &&Part| {
+        Role::Error.fits(part.name())
+            && !lexicon::is_no_error(&part.value)
+            && !data.has_role(&part.path)
+    };
+    if let Some(error) = parts.iter().find(is_error) {
+        return vec![as_outcome(Role::Error, error, &parts)];
+    }
     let rival = |part: &Part| {
         let mut other = unwrapping(role, part, &parts);
         // Go returns a value and whether it was found.
@@ -110,36 +169,33 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
     let is_answered = table.map.is_void(f) || data.flag(call).is_some();
     let mut rivals = Vec::new();
     let parts = parts::of(table, row, column);
-    for part @ Part { path, value } in &parts {
-        if table.find(path).and_then(|at| data.roles.of(at)).is_some() {
-            continue;
-        }
+    for part @ Part { path, value } in parts.iter().filter(|part| !data.has_role(&part.path)) {
         let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
         let is_count = data.usage(call) == Usage::Updates && lexicon::truth(value).is_some();
-        let name = path.rsplit('.').next().unwrap_or_default();
-        let role = role_in_outcome(name, value)
+        let role = role_in_outcome(part.name(), value)
             .or(is_total.then_some(Role::Result))
             .or(is_count.then_some(Role::Applied));
-        let (role, question, this) = match role {
-            Some(role @ (Role::Status | Role::Error)) => (
-                role,
-                format!("whether `{path}` says how an operation ended"),
-                Map::of_field(Role::Ignore, path),
-            ),
-            Some(role) if !is_answered => (
-                role,
-                format!("whether `{path}` is the result of `{f}`"),
-                Map::of_void(f),
-            ),
+        let rival = match role {
+            Some(role @ (Role::Status | Role::Error)) => as_outcome(role, part, &parts),
+            Some(role) if !is_answered => Rival {
+                question: format!("whether `{path}` is the result of `{f}`"),
+                this: Map::of_void(f),
+                other: unwrapping(role, part, &parts),
+                is_stricter: false,
+            },
             _ => continue,
-        };
-        let rival = Rival {
-            question,
-            this,
-            other: unwrapping(role, part, &parts),
-            is_stricter: false,
         };
         rivals.extend(rival.both_ways());
     }
     rivals
+}
+
+/// The reading in which a part of an answer is its status or its error.
+fn as_outcome(role: Role, part: &Part, parts: &[Part]) -> Rival {
+    Rival {
+        question: format!("whether `{}` says how an operation ended", part.path),
+        this: Map::of_field(Role::Ignore, &part.path),
+        other: unwrapping(role, part, parts),
+        is_stricter: false,
+    }
 }

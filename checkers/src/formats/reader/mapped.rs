@@ -200,7 +200,7 @@ impl OpReader {
         let op = &mut Op::default();
         let refused = |refusal: Refusal| refusal.in_file(&file);
         if let Stage::Table(header) = std::mem::replace(&mut self.stage, Stage::Layout(None)) {
-            records.has_cells = true;
+            records.begin_cells();
             self.collect_rows(&header, records)?;
         }
         while self.read(op)? {

@@ -1,9 +1,9 @@
-//! Collects the words that updates answer where no checker reads them. Such a word may be an error
-//! if it reads like one, or if other calls of its function answer a success in another form.
+//! Collects the words that calls answer although no client wrote them. Such a word may be an error
+//! if it reads like one, or if other calls of an update answer a success in another form.
 
 use rustc_hash::FxHashSet;
 
-use super::payload;
+use super::{is_read, payload};
 use crate::formats::Map;
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning};
@@ -40,15 +40,15 @@ fn entry(answer: &Value) -> Value {
 }
 
 impl Worded {
-    /// Notes a text in the invocation or the success of a call that is no read.
-    pub fn see(&mut self, op: &Op, text: &Value) {
+    /// Notes a text in the invocation or the success of a call.
+    pub fn see(&mut self, op: &Op, text: &Value, reads: bool) {
         let is_asked = op.kind == OpType::Invoke;
         if self.has_written_words && is_asked || !is_words(text) {
             return;
         }
         self.has_written_words |= is_asked;
         let is_open = !is_asked && self.answers.len() < WORDS_MAX;
-        if is_open && (!self.has_written_words || reads_like_error(text)) {
+        if is_open && (!self.has_written_words && !reads || reads_like_error(text)) {
             let answer = (op.f.to_string(), entry(text));
             if !self.answers.contains(&answer) {
                 self.answers.push(answer);
@@ -56,13 +56,8 @@ impl Worded {
         }
     }
 
-    /// The reading in which these words are errors. `sample` has each form of an answer.
-    pub fn as_errors(
-        &self,
-        sample: &[Op],
-        understood: &Understood,
-        map: &Map,
-    ) -> Option<Alternative> {
+    /// The readings in which these words are errors. `sample` has each form of an answer.
+    pub fn as_errors(&self, sample: &[Op], understood: &Understood, map: &Map) -> Vec<Alternative> {
         let is_unread = |f: &str| {
             let ours = understood.words.function(f);
             understood.model.ignores_answers(ours) || ["acquire", "release"].contains(&ours)
@@ -72,8 +67,10 @@ impl Worded {
         let mut answers = Vec::from_iter(self.answers.iter().map(|(f, word)| (&**f, word)));
         for op in sample {
             let value = payload(&op.value);
-            if op.kind == OpType::Invoke || !is_unread(&op.f) {
+            if op.kind == OpType::Invoke {
                 stored.extend(value.as_name());
+            } else if !is_unread(&op.f) {
+                stored.extend(value.as_name().filter(|_| !reads_like_error(value)));
             } else if op.kind == OpType::Ok && is_words(value) && !is_success(value) {
                 answers.push((&op.f, value));
             } else if op.kind == OpType::Ok {
@@ -83,14 +80,20 @@ impl Worded {
         let guessed = understood.words.answers.results.as_ref();
         let is_open = |(f, word): &(&str, &Value)| {
             let text = word_of(word);
-            is_unread(f)
+            (is_unread(f) || is_read(f))
                 && !is_success(word)
                 && !stored.contains(&*text)
                 && guessed.is_none_or(|guessed| guessed.meaning("result", &text).is_none())
                 && (with_other_form.contains(f) || reads_like_error(word))
         };
         let open = answers.into_iter().filter(is_open);
-        let entries = Vec::from_iter(open.map(|(_, word)| entry(word)));
-        Alternative::of_errors(&entries, map).filter(|_| !understood.has_ends_alone)
+        let entries = open.map(|(_, word)| entry(word));
+        let (likely, others): (Vec<Value>, Vec<Value>) = entries.partition(reads_like_error);
+        let reading = |words: Vec<Value>| {
+            let mut reading = Alternative::of_errors(&words, map)?;
+            reading.question += " (use `fail` in place of `info` if such a call had no effect)";
+            (!understood.has_ends_alone).then_some(reading)
+        };
+        [likely, others].into_iter().filter_map(reading).collect()
     }
 }

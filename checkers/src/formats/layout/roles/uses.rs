@@ -3,7 +3,6 @@
 use super::Roles;
 use crate::formats::layout::table::{Col, Column, Table};
 use crate::formats::lexicon::{self, Role, Usage};
-use crate::formats::map::Map;
 use crate::formats::map::word_of;
 use crate::formats::times::Written;
 use crate::formats::unused::names_node;
@@ -78,13 +77,16 @@ pub(in crate::formats::layout) fn is_key_of_answer(name: &str) -> bool {
     matches!(lexicon::words(name).as_slice(), [answer, key] if Role::Result.fits(answer) && key == "key")
 }
 
-/// If the map names a member of the second item of `value`, the first item is the key.
+/// If the map names one half of `[key value]`, gives the other its role.
 pub(super) fn find_pairs(table: &Table, roles: &mut Roles) {
-    let mut fields = table.map.fields.iter();
-    let is_paired = fields.any(|(_, field)| field.starts_with("value.1."));
-    for (role, field) in Map::of_pairs().fields {
-        let column = table.find(&field).filter(|at| roles.of(*at).is_none());
-        if let Some(column) = column.filter(|_| is_paired && !roles.has(role)) {
+    let halves = [(Role::Key, "value.0"), (Role::Value, "value.1")];
+    let is_half = |(role, field): &(Role, String)| {
+        halves.contains(&(*role, field)) || field.starts_with("value.1.")
+    };
+    let is_paired = table.map.fields.iter().any(is_half);
+    let has_other_key = roles.has(Role::Key) && table.find("value.0") != roles.one(Role::Key);
+    for (role, field) in halves.into_iter().filter(|_| is_paired && !has_other_key) {
+        if let Some(column) = table.find(field).filter(|at| roles.of(*at).is_none()) {
             roles.give(column, role);
         }
     }
