@@ -247,7 +247,7 @@ fn a_word_beside_one_for_absence_may_say_that_the_key_existed() {
                 removal("NOT_FOUND"),
             ];
             let history = with_all_fields(json!({}), &calls);
-            assert_leads_to(&history, "result:DELETED=ok", right);
+            assert_leads_to(&history, &format!("result:DELETED=ok,flag={f}"), right);
             expect(&["--map", "void=delete,void=remove"], &history, 0, "valid");
         }
     }
@@ -400,4 +400,39 @@ fn a_result_may_stand_beside_a_pair_of_key_and_value() {
         let history = events(&[write, (1, "read", r#"["x",null]"#, &answer)]);
         expect(&[], &history, exit, "");
     }
+}
+
+#[test]
+fn the_words_of_a_removal_are_judged_beside_writes_that_answer_true() {
+    let delete = |result| json!({ "op": "delete", "result": result });
+    let put = json!({ "op": "put", "value": "a", "result": true });
+    for (calls, exit, says) in [
+        ([delete("DELETED"), delete("NOT_FOUND")], 0, "valid"),
+        ([delete("NOT_FOUND"), delete("DELETED")], 1, "VIOLATION"),
+    ] {
+        let calls = [std::slice::from_ref(&put), &calls].concat();
+        expect(&[], &with_all_fields(json!({}), &calls), exit, says);
+    }
+    let twice = [
+        put,
+        delete("DELETED"),
+        delete("DELETED"),
+        delete("NOT_FOUND"),
+    ];
+    let advice = "a violation with --map 'result:DELETED=ok,flag=delete'";
+    expect(&[], &with_all_fields(json!({}), &twice), 2, advice);
+}
+
+#[test]
+fn a_transaction_of_two_steps_is_no_pair_of_key_and_value() {
+    let txn =
+        |steps: &str, result: &str| format!(r#""op":"txn","value":{steps},"result":{result}"#);
+    let writes = r#"[["w",1,5],["w",2,6]]"#;
+    let reads = txn(r#"[["r",1,null],["r",2,null]]"#, r#"[["r",1,5],["r",2,6]]"#);
+    expect(
+        &[],
+        &super::calls(&[&txn(writes, writes), &reads]),
+        0,
+        "valid",
+    );
 }

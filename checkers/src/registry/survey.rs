@@ -251,14 +251,17 @@ impl Survey {
             return None;
         }
         let calls = Sample::of(&self.sample).ops;
-        let are_keyed = keys::are_keyed(calls.iter().copied());
-        if are_keyed == Some(false) {
+        let is_pair = |op: &&Op| match op.value.as_items() {
+            Some([key, _]) => key.as_name().is_some() || key.as_int().is_some(),
+            _ => false,
+        };
+        let invocations = calls.iter().filter(|op| op.kind == OpType::Invoke);
+        let are_pairs = invocations.map(is_pair).min() == Some(true);
+        if !are_pairs || keys::are_keyed(calls.iter().copied()) == Some(false) {
             return None;
         }
-        let is_pair = |op: &&Op| matches!(op.value.as_items(), Some([_, _]));
-        let mut invocations = calls.iter().filter(|op| op.kind == OpType::Invoke);
         if layout.is_some_and(Map::has_result_field) {
-            return (are_keyed == Some(true) && invocations.all(is_pair)).then(Map::of_pairs);
+            return Some(Map::of_pairs());
         }
         let unpaired = |op: &&Op| match op.value.as_items() {
             Some([_, value]) => Some(Op {

@@ -50,7 +50,11 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             is_stricter: true,
         };
         match Vec::from_iter(seen).as_slice() {
-            [word] if data.habits[f].tells_absence => vec![rival(word, is_success(word), None)],
+            [word] if data.habits[f].tells_absence => {
+                let mut found = is_success(word);
+                found.add(&Map::of_flag(&function.name));
+                vec![rival(word, found, None)]
+            }
             [one, other] => Vec::from([[one, other], [other, one]].map(|[word, opposite]| {
                 rival(word, reading(word, opposite), Some(reading(opposite, word)))
             })),

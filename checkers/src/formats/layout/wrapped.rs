@@ -1,6 +1,7 @@
 //! Notices that an answer may be an object, a list or a text around its result.
 
 use std::cell::LazyCell;
+use std::ops::Deref;
 
 use rustc_hash::FxHashSet;
 
@@ -73,6 +74,9 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             let is_drain = functions[call.f as usize].name == "drain";
             let found = match data.usage(call) {
                 Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
+                Usage::Reads if let Some(rival) = of_error(data, row, column, &written) => {
+                    vec![rival]
+                }
                 Usage::Reads if stores_plain_values => of_read(data, row, column),
                 Usage::Reads => Vec::from_iter(of_document(data, row, column, &written)),
                 Usage::Other => Vec::new(),
@@ -97,6 +101,23 @@ pub(super) fn written(data: &Data, calls: &Calls) -> FxHashSet<String> {
         .filter(|call| data.usage(call) != Usage::Reads);
     let values = updates.filter_map(|call| data.stored(call).or_else(|| data.argument(call).ok()));
     values.map(|value| value.identity()).collect()
+}
+
+/// The reading in which a read has failed, if its answer has an error and no client has written it.
+fn of_error(
+    data: &Data,
+    row: Row,
+    column: Col,
+    written: &impl Deref<Target = FxHashSet<String>>,
+) -> Option<Rival> {
+    let path = &data.table.columns[column].path;
+    let parts = parts::of(data.table, row, column);
+    let error = parts.iter().find(|part| {
+        let is_member = part.path == format!("{path}.{}", part.name());
+        is_member && Role::Error.fits(part.name()) && !lexicon::is_no_error(&part.value)
+    })?;
+    let is_written = written.contains(&data.table.whole(row, column)?.identity());
+    (!is_written && !data.has_role(&error.path)).then(|| as_outcome(Role::Error, error, &parts))
 }
 
 /// The reading in which a read returns only the member of its answer that a client has written.
@@ -125,14 +146,6 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
         return Vec::new();
     }
     let parts = parts::of(data.table, row, column);
-    let is_error = |part: &&Part| {
-        Role::Error.fits(part.name())
-            && !lexicon::is_no_error(&part.value)
-            && !data.has_role(&part.path)
-    };
-    if let Some(error) = parts.iter().find(is_error) {
-        return vec![as_outcome(Role::Error, error, &parts)];
-    }
     let rival = |part: &Part| {
         let mut other = unwrapping(role, part, &parts);
         // Go returns a value and whether it was found.

@@ -73,7 +73,7 @@ impl Worded {
                 stored.extend(value.as_name().filter(|_| !reads_like_error(value)));
             } else if op.kind == OpType::Ok && is_words(value) && !is_success(value) {
                 answers.push((&op.f, value));
-            } else if op.kind == OpType::Ok {
+            } else if op.kind == OpType::Ok && *value != Value::Bool(false) {
                 with_other_form.insert(&*op.f);
             }
         }
