@@ -103,6 +103,13 @@ fn a_word_that_every_call_answers_or_that_was_written_is_no_error() {
         ]);
         expect(&[], &history, 1, "VIOLATION");
     }
+    let [old, new] = [r#""parcel 1 was lost""#, r#""parcel 2 was lost""#];
+    let history = events(&[
+        (0, "put", old, old),
+        (0, "put", new, new),
+        (1, "get", "null", old),
+    ]);
+    expect(&[], &history, 1, "VIOLATION");
 }
 
 #[test]

@@ -14,6 +14,8 @@ use crate::registry::understand::Understood;
 use crate::{Op, OpType, Value};
 
 const WORDS_MAX: usize = 64;
+/// A longer text is data, and slow to search.
+const TEXT_BYTES_MAX: usize = 200;
 
 #[derive(Debug, Default)]
 pub(super) struct Worded {
@@ -43,7 +45,10 @@ impl Worded {
     /// Notes a text in the invocation or the success of a call.
     pub fn see(&mut self, op: &Op, text: &Value, reads: bool) {
         let is_asked = op.kind == OpType::Invoke;
-        if self.has_written_words && is_asked || !is_words(text) {
+        let is_long = text
+            .as_name()
+            .is_none_or(|text| text.len() > TEXT_BYTES_MAX);
+        if self.has_written_words && is_asked || is_long || !is_words(text) {
             return;
         }
         self.has_written_words |= is_asked;
@@ -68,9 +73,10 @@ impl Worded {
         for op in sample {
             let value = payload(&op.value);
             if op.kind == OpType::Invoke {
-                stored.extend(value.as_name());
+                stored.extend(is_words(value).then(|| entry(value).identity()));
             } else if !is_unread(&op.f) {
-                stored.extend(value.as_name().filter(|_| !reads_like_error(value)));
+                let is_data = is_words(value) && !reads_like_error(value);
+                stored.extend(is_data.then(|| entry(value).identity()));
             } else if op.kind == OpType::Ok && is_words(value) && !is_success(value) {
                 answers.push((&op.f, value));
             } else if op.kind == OpType::Ok && *value != Value::Bool(false) {
@@ -82,7 +88,7 @@ impl Worded {
             let text = word_of(word);
             (is_unread(f) || is_read(f))
                 && !is_success(word)
-                && !stored.contains(&*text)
+                && !stored.contains(&entry(word).identity())
                 && guessed.is_none_or(|guessed| guessed.meaning("result", &text).is_none())
                 && (with_other_form.contains(f) || reads_like_error(word))
         };
