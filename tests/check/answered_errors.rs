@@ -250,3 +250,33 @@ fn a_read_may_answer_an_error_too() {
         }
     }
 }
+
+#[test]
+fn a_remark_in_the_answer_of_a_write_changes_no_verdict() {
+    for remark in [
+        json!({ "ok": true, "retried": false }),
+        json!({ "via": "leader" }),
+        json!(""),
+    ] {
+        for (is_broken, exit) in [(false, 0), (true, 1)] {
+            let write = |value| ("write", json!(value), remark.clone());
+            let read = ("read", Value::Null, json!(if is_broken { 2 } else { 4 }));
+            let [plain, keyed, _] = forms(&[write(2), write(4), read]);
+            expect(&[], &plain, exit, "");
+            expect(&[], &keyed, exit, "");
+        }
+    }
+}
+
+#[test]
+fn zero_may_be_a_code_for_success() {
+    let call = |f| (0, f, "null", "0");
+    let lock = events(&[call("acquire"), call("release"), call("acquire")]);
+    expect(&[], &lock, 2, "valid with --model mutex");
+    let counter = events(&[
+        (0, "add", "2", "0"),
+        (0, "add", "3", "0"),
+        (1, "read", "null", "5"),
+    ]);
+    expect(&[], &counter, 2, "valid with --map 'void=add'");
+}

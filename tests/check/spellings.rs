@@ -1,6 +1,7 @@
 //! How an answer is spelled neither accuses a correct store nor excuses a broken one.
 
 use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::formats::{Map, open_mapped};
 use serde_json::{Value, json};
 
 use super::layouts::analysed;
@@ -399,7 +400,15 @@ fn a_result_may_stand_beside_a_pair_of_key_and_value() {
         let write = (0, "write", r#"["x",1]"#, r#"["x",1]"#);
         let history = events(&[write, (1, "read", r#"["x",null]"#, &answer)]);
         expect(&[], &history, exit, "");
+        let input = Box::new(std::io::Cursor::new(history));
+        let reader = open_mapped(input, "pairs", Default::default(), &Map::whole()).unwrap();
+        let read = reader.last().unwrap().unwrap();
+        assert_eq!(read.value.to_string(), format!(r#"["x" {result}]"#));
     }
+    let answer = r#"["x",null],"result":{"status":200,"body":1}"#;
+    let write = (0, "write", r#"["x",1]"#, r#"["x",1]"#);
+    let history = events(&[write, (1, "read", r#"["x",null]"#, answer)]);
+    assert_leads_to(&history, "result=result.body", Validity::Valid);
 }
 
 #[test]

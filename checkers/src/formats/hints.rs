@@ -134,7 +134,8 @@ pub(crate) fn may_be_error(result: &Value) -> bool {
 /// The role by which a member of an update's answer may say how the call ended.
 pub(super) fn role_in_outcome(name: &str, value: &Value) -> Option<Role> {
     let is_flag = matches!(value, Value::Bool(_));
-    let is_trouble = value.as_name().is_some_and(lexicon::is_trouble);
+    let is_text = lexicon::is_message(name) || Role::Result.fits(name);
+    let is_trouble = is_text && value.as_name().is_some_and(lexicon::is_trouble);
     if Role::Error.fits(name) {
         Some(Role::Error)
     } else if Role::Status.fits(name) && (is_flag || lexicon::flag(name).is_none()) {

@@ -127,6 +127,11 @@ impl Answers {
             op.kind = kind;
             *result_in_mut(op) = Value::Nil;
         } else if let Some(map) = &self.results {
+            let is_write = Usage::of(&op.f) == Some(Usage::Writes) && op.kind == OpType::Ok;
+            if is_write && result_in(op).as_name() == Some("") && map.concerns(op) {
+                // An empty response says nothing, or that the key had no value before.
+                *result_in_mut(op) = Value::Nil;
+            }
             map.reinterpret(op);
         }
         if let Some(blanks) = &self.blanks {

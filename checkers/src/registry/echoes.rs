@@ -240,7 +240,17 @@ impl Echoes {
             .then_some(&Value::Int(0));
         let habits = self.habits.iter().filter(has_only_counts);
         let of_zero = Alternative::of_errors(zero, map);
-        habits.flat_map(both_ways).chain(of_zero).collect()
+        let is_code = |habit: &Habit| is_acquire(habit) && !habit.has_one;
+        let may_lack_tokens = understood.model.name == "fenced-lock" && habits.clone().any(is_code);
+        let of_tokens = may_lack_tokens.then(|| {
+            let [this, other] = ["fenced-lock", "mutex"].map(Choice::Model);
+            Alternative::milder("whether the result 0 is a fencing token", this, other)
+        });
+        habits
+            .flat_map(both_ways)
+            .chain(of_zero)
+            .chain(of_tokens)
+            .collect()
     }
 
     /// Names an answer that breaks the habit of its function.

@@ -22,6 +22,7 @@ use crate::check::keys;
 use crate::formats::Map;
 use crate::formats::hints::may_tell_outcome;
 use crate::formats::lexicon::Usage;
+use crate::formats::map::result_of;
 use crate::formats::unused::names_key;
 use crate::history::value::{MicroF, MicroValue};
 use crate::linearizable::expiring;
@@ -260,17 +261,18 @@ impl Survey {
         if !are_pairs || keys::are_keyed(calls.iter().copied()) == Some(false) {
             return None;
         }
-        if layout.is_some_and(Map::has_result_field) {
+        let reads = calls
+            .iter()
+            .filter(|op| op.kind == OpType::Ok && clues::is_read(&op.f));
+        let are_all_nil = reads.map(|op| clues::payload(&op.value).is_nil()).min() == Some(true);
+        if layout.is_some_and(|map| map.has_result_field() || are_all_nil) {
             return Some(Map::of_pairs());
         }
-        let unpaired = |op: &&Op| match op.value.as_items() {
-            Some([_, value]) => Some(Op {
-                value: value.clone(),
-                ..(*op).clone()
-            }),
-            _ => None,
+        let unpaired = |op: &&Op| Op {
+            value: result_of(&op.value, true).clone(),
+            ..(*op).clone()
         };
-        let calls: Vec<Op> = calls.iter().map(unpaired).collect::<Option<_>>()?;
+        let calls = Vec::from_iter(calls.iter().map(unpaired));
         may_wrap_results(&Vec::from_iter(&calls)).then(Map::of_pairs)
     }
 

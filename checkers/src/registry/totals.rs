@@ -70,8 +70,9 @@ pub(super) fn seldom_fit(ops: &[Op]) -> bool {
             has_reads = true;
             *latest == Some(number)
         };
-        numbers += 1;
-        matches += usize::from(is_match);
+        // Zero may also be a code for success.
+        numbers += usize::from(number != 0);
+        matches += usize::from(is_match && number != 0);
     }
     has_reads && numbers > NUMBERS_PER_MATCH_MAX * matches
 }

@@ -273,7 +273,7 @@ impl Data<'_> {
             && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
             && !self.wraps_result(call, row)
         {
-            result = self.field(row, Role::Value)?.or(result);
+            result = parts::joined(self.field(row, Role::Value)?, result);
         }
         Ok(result)
     }

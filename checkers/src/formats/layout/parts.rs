@@ -1,5 +1,7 @@
 //! Lists the plain values inside a field, each of which a map can name.
 
+use std::borrow::Cow;
+
 use super::table::{Col, Row, Table, opened};
 use crate::formats::lexicon::{Meaning, Role};
 use crate::formats::map::Map;
@@ -76,4 +78,21 @@ pub(super) fn unwrapping(role: Role, part: &Part, parts: &[Part]) -> Map {
         }
     }
     map
+}
+
+type Field<'a> = Option<(Col, Cow<'a, Value>)>;
+
+/// The value of a completion, or else its result. A result takes the place of nil in `[key nil]`.
+pub(super) fn joined<'a>(value: Field<'a>, result: Field<'a>) -> Field<'a> {
+    let key = match value.as_ref().and_then(|(_, pair)| pair.as_items()) {
+        Some([key, Value::Nil]) if key.as_items().is_none() => Some(key.clone()),
+        _ => None,
+    };
+    match (key, result) {
+        (Some(key), Some((column, result))) => Some((
+            column,
+            Cow::Owned(Value::List(vec![key, result.into_owned()])),
+        )),
+        (_, result) => value.or(result),
+    }
 }

@@ -179,6 +179,7 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
     if data.argument(call).ok().as_ref() == table.whole(row, column).as_deref() {
         return Vec::new();
     }
+    let is_write = data.usage(call) == Usage::Writes;
     let is_answered = table.map.is_void(f) || data.flag(call).is_some();
     let mut rivals = Vec::new();
     let parts = parts::of(table, row, column);
@@ -190,6 +191,8 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
             .or(is_count.then_some(Role::Applied));
         let rival = match role {
             Some(role @ (Role::Status | Role::Error)) => as_outcome(role, part, &parts),
+            // A write has no condition, so most of its flags say something else.
+            Some(Role::Applied) if is_write && !Role::Applied.fits(part.name()) => continue,
             Some(role) if !is_answered => Rival {
                 question: format!("whether `{path}` is the result of `{f}`"),
                 this: Map::of_void(f),
