@@ -14,15 +14,20 @@ use crate::registry::understand::Understood;
 use crate::{Op, OpType, Value};
 
 const WORDS_MAX: usize = 64;
-/// A longer text is data, and slow to search.
-const TEXT_BYTES_MAX: usize = 200;
+const START_BYTES: usize = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Worded {
     /// Each word with the function that answered it.
     answers: Vec<(String, Value)>,
-    /// If clients write words, most answers repeat them. Only the sample can tell which do not.
-    has_written_words: bool,
+    /// An answer that begins like a written text is most likely data.
+    written_starts: FxHashSet<u16>,
+}
+
+/// A digest of the first bytes of a text, unless it is empty.
+fn start_of(text: &str) -> Option<u16> {
+    let bytes = text.bytes().take(START_BYTES).map(u16::from);
+    bytes.reduce(|digest, byte| digest.wrapping_mul(31).wrapping_add(byte))
 }
 
 fn reads_like_error(word: &Value) -> bool {
@@ -44,16 +49,16 @@ fn entry(answer: &Value) -> Value {
 impl Worded {
     /// Notes a text in the invocation or the success of a call.
     pub fn see(&mut self, op: &Op, text: &Value, reads: bool) {
-        let is_asked = op.kind == OpType::Invoke;
-        let is_long = text
-            .as_name()
-            .is_none_or(|text| text.len() > TEXT_BYTES_MAX);
-        if self.has_written_words && is_asked || is_long || !is_words(text) {
+        let Some(start) = text.as_name().and_then(start_of) else {
             return;
-        }
-        self.has_written_words |= is_asked;
-        let is_open = !is_asked && self.answers.len() < WORDS_MAX;
-        if is_open && (!self.has_written_words && !reads || reads_like_error(text)) {
+        };
+        if op.kind == OpType::Invoke {
+            self.written_starts.insert(start);
+        } else if self.answers.len() < WORDS_MAX
+            && !self.written_starts.contains(&start)
+            && is_words(text)
+            && (!reads || reads_like_error(text))
+        {
             let answer = (op.f.to_string(), entry(text));
             if !self.answers.contains(&answer) {
                 self.answers.push(answer);
