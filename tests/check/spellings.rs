@@ -445,3 +445,16 @@ fn a_transaction_of_two_steps_is_no_pair_of_key_and_value() {
         "valid",
     );
 }
+
+#[test]
+fn the_first_append_has_no_previous_value() {
+    for (previous, exit) in [("a1b2", 0), ("a1", 1)] {
+        let append = |value, result| json!({ "op": "append", "value": value, "result": result });
+        let calls = [
+            append("a1", Value::Null),
+            append("b2", json!("a1")),
+            append("c3", json!(previous)),
+        ];
+        expect(&[], &with_all_fields(json!({}), &calls), exit, "");
+    }
+}

@@ -34,6 +34,7 @@ mod shapes;
 mod spans;
 mod table;
 mod two_words;
+mod unexplained;
 mod versions;
 mod voids;
 mod wrapped;

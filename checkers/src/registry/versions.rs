@@ -22,7 +22,7 @@ const COUNTING: (&str, &str) = (
 /// show versions. They do if the store added a version to a value that it was given without one.
 pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
     let mut invoked: FxHashMap<Option<i64>, &Value> = FxHashMap::default();
-    let (mut is_revealed, mut is_counted) = (false, false);
+    let (mut answers, mut revealing, mut is_counted) = (0, 0, false);
     let mut written = Vec::new();
     let mut read = Vec::new();
     // Beside such reads, a `cas [1 2]` that answers `[4 2]` has found the value 4.
@@ -46,9 +46,12 @@ pub(super) fn model(ops: &[Op]) -> Option<(&'static str, &'static str)> {
         } else if **asked != op.value && (op.f != "cas" || may_swap_versions) {
             let bare = version_and_value(asked).map(|(_, bare)| bare);
             let is_alone = value.is_nil() && matches!(op.value, Value::Map(_));
-            is_revealed |= value == *asked || Some(value) == bare || is_alone;
+            answers += 1;
+            revealing += usize::from(value == *asked || Some(value) == bare || is_alone);
         }
     }
+    // An answer such as `[term index]` may end with its argument by chance.
+    let is_revealed = revealing > 0 && (may_swap_versions || 2 * revealing >= answers);
     let is_declined = is_counted
         && written
             .iter()
@@ -186,6 +189,13 @@ mod tests {
         assert_eq!(chosen(&values), ("cas-register", false));
         let swap = [("cas", "[1 2]", "[4 2]"), ("read", "nil", "2")];
         assert_eq!(chosen(&swap), ("cas-register", false));
+        let positions = [
+            ("write", "1", "[1 1]"),
+            ("write", "7", "[1 2]"),
+            ("write", "5", "[1 3]"),
+            ("read", "nil", "5"),
+        ];
+        assert_eq!(chosen(&positions), ("cas-register", false));
         let keys = [("write", "[1 3]", "[1 3]"), ("read", "[2 nil]", "[2 3]")];
         assert_eq!(chosen(&keys), ("cas-register", true));
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::calls::{Call, Calls};
 use super::functions::Function;
 use super::habits::Habits;
-use super::parts::{self, Part};
+use super::parts;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
@@ -334,6 +334,8 @@ impl Data<'_> {
             (Usage::Asks | Usage::Tries, ..) if function.name != "txn" => Ok(Value::Nil),
             (.., Some(_)) if self.table.map.is_void(&function.name) => Ok(argument.clone()),
             _ if habits.tells_absence => Ok(Value::Bool(true)),
+            // It may answer the previous value, and the key may have had none.
+            _ if function.name == "append" && habits.has_results => Ok(Value::Nil),
             _ => Ok(argument.clone()),
         }
     }
@@ -441,59 +443,5 @@ impl Data<'_> {
         };
         let all: BTreeSet<_> = answered.filter_map(dropped).collect();
         all.into_iter().map(note).collect()
-    }
-
-    fn unused(&self, function: &Function, (row, column): (Row, Col), result: &Value) -> Refusal {
-        let (f, path) = (&function.name, &self.table.columns[column].path);
-        let found = format!("a `{f}` that returned {result} in `{path}`");
-        let void = Map::of_void(f);
-        let is_object = matches!(result, Value::Map(_));
-        let replaced = Map::of_word("f", f, "get-and-set");
-        let previous = match function.usage {
-            Usage::Writes if is_object => self.found_in_part(&replaced, row, column),
-            Usage::Writes => vec![replaced],
-            _ if !is_object || swaps::found_in(result).is_some() => vec![Map::of_current(f)],
-            _ => self.found_in_part(&Map::of_current(f), row, column),
-        };
-        let own = if function.usage == Usage::Swaps { "no" } else { CREATED };
-        let words = ["ok", own, "fail", "info"]
-            .into_iter()
-            .map(|meaning| Map::of_word(path, &word_of(result), meaning));
-        let status = (!is_object).then(|| Map::of_field(Role::Status, path));
-        let mut parts = parts::of(self.table, row, column);
-        parts.push(Part {
-            path: path.clone(),
-            value: result.clone(),
-        });
-        let flags = parts
-            .iter()
-            .filter(|part| lexicon::truth(&part.value).is_some());
-        let flags = flags.map(|part| parts::unwrapping(Role::Applied, part, &parts));
-        let echoed = self.roles.left(self.table).into_iter();
-        let echoed = echoed.filter(|(at, _)| {
-            !self.roles.has(Role::Value) && self.table.cell(row, *at) == Some(result)
-        });
-        let choices = echoed
-            .map(|(_, field)| Map::of_field(Role::Value, &field.path))
-            .chain(status)
-            .chain(flags)
-            .chain(words)
-            .chain([void])
-            .chain(previous);
-        let expected = "no result, or a status that is known";
-        Refusal::of(self.table, row, [&found, expected], choices)
-    }
-
-    /// The maps by which one member of the object in `column` is the value that a call found.
-    /// `answering` is the entry by which its function answers that value.
-    fn found_in_part(&self, answering: &Map, row: Row, column: Col) -> Vec<Map> {
-        let is_part = |at: &Col| self.table.lineage(*at).skip(1).any(|above| above == column);
-        let parts = self.table.cells(row).map(|(at, _)| at).filter(is_part);
-        let as_found = |at: Col| {
-            let mut map = Map::of_field(Role::Result, &self.table.columns[at].path);
-            map.add(answering);
-            map
-        };
-        parts.map(as_found).collect()
     }
 }
