@@ -49,10 +49,6 @@ fn store(protocol: &str, client: &str) -> Result<Lab, Skipped> {
 }
 
 fn cut_off_leader(lab: &Lab, bug: &str) -> Ended {
-    cut_off_leader_with_seed(lab, bug, 1)
-}
-
-fn cut_off_leader_with_seed(lab: &Lab, bug: &str, seed: u64) -> Ended {
     until_covered(|factor| {
         let schedule = format!("--schedule=partition:leader at 1s for {}s", 4 * factor);
         let (limit, bug) = (
@@ -62,7 +58,7 @@ fn cut_off_leader_with_seed(lab: &Lab, bug: &str, seed: u64) -> Ended {
         lab.faultbench(&[
             "run",
             "store.toml",
-            &format!("--seed={seed}"),
+            "--seed=1",
             "--rate=30",
             &schedule,
             &limit,
@@ -92,10 +88,7 @@ fn a_follower_that_drops_writes_is_not_excused() -> Outcome {
         probed.to_string().contains("acknowledged a write"),
         "{probed}"
     );
-    // Followers get few writes, and the election decides which. All may be overwritten unread.
-    let mut runs = (1..=4).map(|seed| cut_off_leader_with_seed(&lab, "drops", seed));
-    let decided = runs.find(|run| run.code != Some(0));
-    expect(&decided.expect("four runs passed"), 1, "VIOLATION");
+    expect(&cut_off_leader(&lab, "drops"), 1, "VIOLATION");
     Ok(())
 }
 
