@@ -6,6 +6,8 @@
 //!   keeps getting reads, and a deposed leader that still answers them is heard.
 //! - An update is sent once. A refusal ends it, and only the next update goes elsewhere. Now and
 //!   then one goes to the client's own node again, which may have begun to accept them.
+//! - A refusal during an election does not show what a node does as a follower. So the client's own
+//!   node also gets the next update whenever another node has begun to serve them.
 //! - The clients of different nodes share no route, so they leave an old leader one by one.
 
 mod hint;
@@ -51,6 +53,9 @@ pub(super) struct Routes {
 struct Home {
     reads: Route,
     updates: Route,
+    /// The node that has served the last update.
+    server: Option<NodeId>,
+    has_new_server: bool,
     updates_away: u32,
     last_update_home: Option<Instant>,
 }
@@ -70,6 +75,8 @@ impl Routes {
             Mutex::new(Home {
                 reads: Route::new(node, names.len()),
                 updates: Route::new(node, names.len()),
+                server: None,
+                has_new_server: false,
                 updates_away: 0,
                 last_update_home: None,
             })
@@ -87,12 +94,17 @@ impl Routes {
 
     fn destination_of_update(&self, own: NodeId, call: &Call) -> NodeId {
         let home = &mut *self.homes[own.0].lock();
-        let is_due = home.updates_away >= UPDATES_AWAY_MIN
-            && (home.last_update_home).is_none_or(|last| last.elapsed() >= TIME_AWAY_MIN);
-        // These come in long series, which one unknown outcome would spoil.
-        let is_in_series = matches!(call, Call::Custom { .. } | Call::Grammar { .. });
+        let is_due = home.has_new_server
+            || home.updates_away >= UPDATES_AWAY_MIN
+                && (home.last_update_home).is_none_or(|last| last.elapsed() >= TIME_AWAY_MIN);
+        // These continue a series of calls, which one unknown outcome would spoil.
+        let is_in_series = matches!(
+            call,
+            Call::Custom { .. } | Call::Grammar { .. } | Call::Release { .. }
+        );
         let node = if is_due && !is_in_series { own } else { home.updates.destination() };
         if node == own {
+            home.has_new_server = false;
             (home.updates_away, home.last_update_home) = (0, Some(Instant::now()));
         } else {
             home.updates_away = home.updates_away.saturating_add(1);
@@ -104,6 +116,10 @@ impl Routes {
         let home = &mut *self.homes[own.0].lock();
         let route = if sent.is_read { &mut home.reads } else { &mut home.updates };
         route.note(sent.node, reply);
+        if !sent.is_read && reply == Reply::Served {
+            let has_changed = home.server.replace(sent.node) != Some(sent.node);
+            home.has_new_server |= has_changed && sent.node != own;
+        }
     }
 
     fn note_update(&self, node: NodeId, reply: Reply) {

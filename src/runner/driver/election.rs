@@ -47,8 +47,11 @@ pub(super) async fn wait(context: &RunContext) {
     }
 }
 
+/// A node may refuse only until there is a leader. If another node has served, the next call asks
+/// this node again, so that the load begins where it can be served.
 async fn until_served(context: &RunContext, node: NodeId, call: &Call, deadline: Instant) {
     let within = context.plan.setting.op_timeout().max(CALL_TIMEOUT_MIN);
+    let mut has_seen_leader = false;
     loop {
         let mut client = context.system.connect(node);
         let is_unavailable = match timeout(within, client.call(call)).await {
@@ -56,8 +59,10 @@ async fn until_served(context: &RunContext, node: NodeId, call: &Call, deadline:
             Ok(_) => false,
         };
         let next = Instant::now() + RETRY_PAUSE;
-        if !is_unavailable || next >= deadline || !context.stop.sleep_until(next).await {
+        let is_settled = !is_unavailable && (has_seen_leader || !client.has_left_own_node());
+        if is_settled || next >= deadline || !context.stop.sleep_until(next).await {
             return;
         }
+        has_seen_leader |= !is_unavailable;
     }
 }

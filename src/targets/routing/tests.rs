@@ -156,6 +156,44 @@ proptest! {
             assert_eq!(last, [own]);
         });
     }
+
+    #[test]
+    fn a_node_that_refused_only_during_an_election_gets_its_updates_again(
+        elections in prop::collection::vec((1..NODES, 1..8_usize), 1..4),
+    ) {
+        run(async {
+            let cluster = Cluster::new();
+            for (leader, refusals) in elections {
+                cluster.model.lock().roles = vec![Role::Refuses(None); NODES];
+                for value in 0..refusals {
+                    cluster.call(0, &write(value)).await;
+                }
+                // Node 0 is now a follower that forwards writes, or drops them.
+                for node in [0, leader] {
+                    cluster.model.lock().roles[node] = Role::Leads;
+                }
+                let mut served = Vec::new();
+                while served.len() < 3 {
+                    if let (Outcome::Ok(_), nodes) = cluster.call(0, &write(0)).await {
+                        served.extend(nodes);
+                    }
+                }
+                assert_eq!(served[1..], [0, 0]);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_lock_is_released_where_it_was_acquired() {
+    let cluster = Cluster::new();
+    cluster.model.lock().roles = vec![Role::Refuses(Some(1)), Role::Leads];
+    let (acquire, release) = (Call::Acquire { lock: 0 }, Call::Release { lock: 0 });
+    run(async {
+        for (call, node) in [(&acquire, 0), (&acquire, 1), (&release, 1), (&acquire, 0)] {
+            assert_eq!(cluster.call(0, call).await.1, [node]);
+        }
+    });
 }
 
 #[test]
