@@ -12,6 +12,7 @@ mod impossible;
 mod joins;
 mod labels;
 mod layouts;
+mod members;
 mod outcomes;
 mod own_runs;
 mod readings;

@@ -147,13 +147,15 @@ pub(super) fn role_in_outcome(name: &str, value: &Value) -> Option<Role> {
     }
 }
 
-/// Whether an answer is an object with such a member.
+/// Whether an answer is an object with such a member, or with one that is named like `leader`.
 pub(crate) fn may_tell_outcome(answer: &Value) -> bool {
     let Value::Map(members) = answer else {
         return false;
     };
     members.iter().any(|(name, value)| {
-        role_in_outcome(name.as_name().unwrap_or_default(), value).is_some()
+        let name = name.as_name().unwrap_or_default();
+        role_in_outcome(name, value).is_some()
+            || lexicon::is_trouble(name)
             || may_tell_outcome(value)
     })
 }

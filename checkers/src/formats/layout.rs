@@ -23,6 +23,7 @@ mod impossible;
 mod keys;
 mod leftovers;
 mod lifetimes;
+mod members;
 mod omitted;
 mod outcomes;
 mod parts;

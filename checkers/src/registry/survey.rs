@@ -391,7 +391,24 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
             && are_plain(Usage::Updates)
             && values(OpType::Ok, Usage::Reads).any(is_object)
         || values(OpType::Ok, Usage::Reads).any(wraps_document)
+        || answers_unsent_member(calls)
         || may_wrap_outcomes(calls)
+}
+
+/// Whether a write answers an object with a member that no write has sent.
+fn answers_unsent_member(calls: &[&Op]) -> bool {
+    let names = |kind| {
+        let is_write = move |op: &&&Op| op.kind == kind && Usage::of(&op.f) == Some(Usage::Writes);
+        let objects = calls
+            .iter()
+            .filter(is_write)
+            .filter_map(|op| match &op.value {
+                Value::Map(members) => Some(members),
+                _ => None,
+            });
+        FxHashSet::from_iter(objects.flatten().filter_map(|(name, _)| name.as_name()))
+    };
+    !names(OpType::Ok).is_subset(&names(OpType::Invoke))
 }
 
 /// Whether an update answers an object that may say how it ended, and no client sends such a one.

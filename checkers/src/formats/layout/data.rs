@@ -10,7 +10,7 @@ use super::habits::Habits;
 use super::parts;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
-use super::table::{Col, Row, Table};
+use super::table::{Col, Column, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::swaps;
@@ -346,16 +346,21 @@ impl Data<'_> {
             &self.functions[call.f as usize],
             &self.habits[call.f as usize],
         );
-        let is_result = habits.existed.and_then(|at| self.roles.of(at)) == Some(Role::Result);
+        let column = habits.existed?;
+        let is_result =
+            (self.table.lineage(column)).any(|at| self.roles.of(at) == Some(Role::Result));
         let replaces = ["put", "set", "write"].contains(&&*function.name)
             && (is_result || !habits.has_results);
         let is_judged = call.outcome == Meaning::Ok
             && (replaces || function.adds())
             && !self.roles.has(Role::Version)
             && !self.table.map.is_void(&function.name);
-        let column = habits.existed.filter(|_| is_judged)?;
-        let cell = self.table.cell(call.answered()?, column)?;
-        let path = &self.table.columns[column].path;
+        let cell = self
+            .table
+            .cell(call.answered().filter(|_| is_judged)?, column);
+        let Column { path, words, .. } = &self.table.columns[column];
+        let omits_false = *words == [Value::Bool(true)] && self.table.map.tells_creation(path);
+        let cell = cell.or(omits_false.then_some(&Value::Bool(false)))?;
         if !self.table.map.tells_creation(path) {
             return lexicon::truth(cell);
         }

@@ -26,12 +26,19 @@ impl Part {
     }
 }
 
-fn last_name(path: &str) -> &str {
+pub(super) fn last_name(path: &str) -> &str {
     path.rsplit('.').next().unwrap_or_default()
 }
 
 /// The parts of a field. There are none if it holds a plain value.
 pub(super) fn of(table: &Table, row: Row, column: Col) -> Vec<Part> {
+    let mut parts = with_nulls(table, row, column);
+    parts.retain(|part| !part.value.is_nil() || Role::Value.fits(part.name()));
+    parts
+}
+
+/// The parts of a field, and its other members that are null.
+pub(super) fn with_nulls(table: &Table, row: Row, column: Col) -> Vec<Part> {
     fn add(path: &str, value: &Value, level: usize, parts: &mut Vec<Part>) {
         let mut enter = |name: &str, inner| {
             if level < LEVELS_MAX && parts.len() < PARTS_MAX {
@@ -53,7 +60,6 @@ pub(super) fn of(table: &Table, row: Row, column: Col) -> Vec<Part> {
                     enter(&at.to_string(), item);
                 }
             }
-            Value::Nil if !Role::Value.fits(last_name(path)) => {}
             Value::List(_) | Value::Packed(_) => {}
             _ if level == 0 => {}
             _ => parts.push(Part {

@@ -41,7 +41,13 @@ impl Data<'_> {
         let flags = parts
             .iter()
             .filter(|part| lexicon::truth(&part.value).is_some());
-        let flags = flags.map(|part| parts::unwrapping(Role::Applied, part, &parts));
+        let flags = flags.flat_map(|part| {
+            let is_member = function.usage == Usage::Writes && part.path != *path;
+            let creation = || Map::of_successes_but(&part.path, &word_of(&part.value), CREATED);
+            [parts::unwrapping(Role::Applied, part, &parts)]
+                .into_iter()
+                .chain(is_member.then(creation))
+        });
         let echoed = self.roles.left(self.table).into_iter();
         let echoed = echoed.filter(|(at, _)| {
             !self.roles.has(Role::Value) && self.table.cell(row, *at) == Some(result)

@@ -7,6 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
 use super::data::Data;
+use super::members;
 use super::parts::{self, ITEMS_MAX, Part, unwrapping};
 use super::table::{Col, Row, opened};
 use crate::formats::hints::role_in_outcome;
@@ -29,17 +30,34 @@ pub(super) fn stores_plain_values(data: &Data, calls: &Calls) -> bool {
 }
 
 impl Data<'_> {
-    fn has_role(&self, path: &str) -> bool {
+    pub fn has_role(&self, path: &str) -> bool {
         let column = self.table.find(path);
         column.is_some_and(|at| self.roles.of(at).is_some())
     }
 
-    /// Whether the value of a read's completion is an object around the field of results.
+    /// The fields that may hold the answer of a call.
+    pub fn answering_fields(&self, call: &Call) -> impl Iterator<Item = Col> {
+        let is_shared = self.roles.are_events || self.usage(call) == Usage::Reads;
+        let values = self
+            .roles
+            .all(Role::Value)
+            .iter()
+            .filter(move |_| is_shared);
+        self.roles.all(Role::Result).iter().chain(values).copied()
+    }
+
+    pub fn repeats_argument(&self, call: &Call, row: Row, column: Col) -> bool {
+        self.argument(call).ok().as_ref() == self.table.whole(row, column).as_deref()
+    }
+
+    /// Whether a call returns a stored value, and its completion's value is an object around the
+    /// field of results.
     pub fn wraps_result(&self, call: &Call, row: Row) -> bool {
         let is_wrapper =
             |at: Col| self.roles.of(at) == Some(Role::Value) && self.table.cell(row, at).is_none();
         let mut results = self.roles.all(Role::Result).iter();
-        self.usage(call) == Usage::Reads
+        let f = &self.functions[call.f as usize].name;
+        (self.usage(call) == Usage::Reads || lexicon::is_answering_write(f))
             && results.any(|at| self.table.lineage(*at).any(is_wrapper))
     }
 }
@@ -62,14 +80,13 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
         || updates.any(|function| !function.removes())
         || answers.any(has_long_lists);
     let written = LazyCell::new(|| written(data, calls));
+    let of_members = members::rivals(data, calls, &written);
     let mut rivals: Vec<Rival> = Vec::new();
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let Some(row) = call.answered() else {
             continue;
         };
-        let is_shared = data.roles.are_events || data.usage(call) == Usage::Reads;
-        let values = data.roles.all(Role::Value).iter().filter(|_| is_shared);
-        for column in data.roles.all(Role::Result).iter().chain(values).copied() {
+        for column in data.answering_fields(call) {
             let is_list = matches!(data.table.cell(row, column), Some(Value::List(_)));
             let is_drain = functions[call.f as usize].name == "drain";
             let found = match data.usage(call) {
@@ -81,7 +98,7 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
                 Usage::Reads => Vec::from_iter(of_document(data, row, column, &written)),
                 Usage::Other => Vec::new(),
                 _ if functions[call.f as usize].name == "txn" => Vec::new(),
-                _ => of_update(data, call, row, column),
+                _ => of_update(data, call, (row, column), &of_members),
             };
             for rival in found {
                 if rivals.len() < RIVALS_MAX && !rivals.contains(&rival) {
@@ -90,7 +107,7 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             }
         }
     }
-    rivals
+    [rivals, of_members].concat()
 }
 
 /// The identities of the values that clients have sent.
@@ -174,9 +191,14 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
 }
 
 /// The readings in which a part of an update's answer is its total, its flag, or how it ended.
-fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
+fn of_update(
+    data: &Data,
+    call: &Call,
+    (row, column): (Row, Col),
+    of_members: &[Rival],
+) -> Vec<Rival> {
     let (table, f) = (data.table, &data.functions[call.f as usize].name);
-    if data.argument(call).ok().as_ref() == table.whole(row, column).as_deref() {
+    if data.repeats_argument(call, row, column) {
         return Vec::new();
     }
     let is_write = data.usage(call) == Usage::Writes;
@@ -185,13 +207,19 @@ fn of_update(data: &Data, call: &Call, row: Row, column: Col) -> Vec<Rival> {
     let parts = parts::of(table, row, column);
     for part @ Part { path, value } in parts.iter().filter(|part| !data.has_role(&part.path)) {
         let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
-        let is_count = data.usage(call) == Usage::Updates && lexicon::truth(value).is_some();
+        let is_previous = || {
+            of_members
+                .iter()
+                .any(|rival| rival.other.fields.contains(&(Role::Result, path.clone())))
+        };
+        let is_count =
+            data.usage(call) == Usage::Updates && lexicon::truth(value).is_some() && !is_previous();
         let role = role_in_outcome(part.name(), value)
             .or(is_total.then_some(Role::Result))
             .or(is_count.then_some(Role::Applied));
         let rival = match role {
             Some(role @ (Role::Status | Role::Error)) => as_outcome(role, part, &parts),
-            // A write has no condition, so most of its flags say something else.
+            // A write has no condition, so `members` finds out what its other flags say.
             Some(Role::Applied) if is_write && !Role::Applied.fits(part.name()) => continue,
             Some(role) if !is_answered => Rival {
                 question: format!("whether `{path}` is the result of `{f}`"),

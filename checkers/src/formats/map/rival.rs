@@ -1,6 +1,6 @@
 //! Other readings of a file, each as the entries of a map.
 
-use super::{FALSE, Map, Ties};
+use super::{ANY, FALSE, Map, Ties};
 use crate::formats::lexicon::{Meaning, Role};
 
 /// Another plausible reading of a file, which could give another verdict.
@@ -13,6 +13,18 @@ pub struct Rival {
     pub other: Map,
     /// Whether the other reading can turn `valid` into a violation, rather than the reverse.
     pub is_stricter: bool,
+}
+
+impl Map {
+    /// The entries by which a field is a status, and only one of its words is no plain success.
+    pub(in crate::formats) fn of_successes_but(path: &str, word: &str, meaning: &str) -> Map {
+        let mut map = Map::of_field(Role::Status, path);
+        map.add(&Map::of_word(path, word, meaning));
+        for other in ["", ANY].into_iter().filter(|other| *other != word) {
+            map.add(&Map::of_word(path, other, Meaning::Ok.name()));
+        }
+        map
+    }
 }
 
 impl Rival {

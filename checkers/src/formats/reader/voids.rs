@@ -38,7 +38,7 @@ impl Voids {
 
     fn tells_outcome(&self, op: &Op) -> bool {
         match result_in(op) {
-            Value::Bool(_) if Usage::of(&op.f) == Some(Usage::Writes) => true,
+            Value::Bool(_) | Value::Map(_) if Usage::of(&op.f) == Some(Usage::Writes) => true,
             Value::Bool(false) => self.with_results.contains(&*op.f),
             result => is_words(result) || may_tell_outcome(result),
         }

@@ -421,15 +421,10 @@ fn is_refusal(value: &Value) -> bool {
 
 /// The reading in which this value of a flag says that the key did not exist.
 fn as_presence(path: &str, (value, meaning): (&Value, &str), is_stricter: bool) -> Reading {
-    let mut map = Map::of_field(Role::Status, path);
-    map.add(&Map::of_word(path, &word_of(value), meaning));
-    for word in ["", ANY] {
-        map.add(&Map::of_word(path, word, Meaning::Ok.name()));
-    }
     Reading {
         what: "the flag that says whether the key existed",
         role: Role::Found,
-        map,
+        map: Map::of_successes_but(path, &word_of(value), meaning),
         is_stricter,
     }
 }

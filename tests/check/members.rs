@@ -1,0 +1,197 @@
+//! A member of a write's answer is judged whatever its name: it may say whether the key existed,
+//! be the previous value, or mark a refusal.
+
+use faultbench_checkers::check::report::Validity;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::layouts::analysed;
+use super::voids::{Call, forms};
+use super::{calls, expect};
+
+/// What a write answers, given the previous value.
+type Answer = fn(Option<i64>) -> Value;
+
+const ANSWERS: [Answer; 8] = [
+    |before| json!({ "existed": before.is_some() }),
+    |before| json!({ "ok": true, "fresh": before.is_none(), "node": "n1" }),
+    |before| json!({ "replaced": i64::from(before.is_some()) }),
+    |before| json!({ "did": if before.is_some() { "updated" } else { "created" } }),
+    |before| {
+        before.map_or(
+            json!({ "term": 2, "fresh": true }),
+            |_| json!({ "term": 2 }),
+        )
+    },
+    |before| json!({ "was": before }),
+    |before| json!({ "ok": true, "before": before }),
+    |before| {
+        before.map_or(
+            json!({ "term": 2 }),
+            |old| json!({ "term": 2, "kv": { "v": old } }),
+        )
+    },
+];
+
+/// Writes and deletes of one key, each followed by a read. The write `wrong` misjudges the key.
+fn history(answer: Answer, are_deletes: &[bool], wrong: Option<usize>) -> Vec<Call> {
+    let (mut history, mut stored) = (Vec::new(), None);
+    for (number, is_delete) in are_deletes.iter().enumerate() {
+        let value = 10 + number as i64;
+        if *is_delete && wrong != Some(number) {
+            history.push(("delete", Value::Null, Value::Null));
+            stored = None;
+        } else {
+            let said = if wrong == Some(number) { stored.xor(Some(10)) } else { stored };
+            history.push(("put", json!(value), answer(said)));
+            stored = Some(value);
+        }
+        history.push(("get", Value::Null, json!(stored)));
+    }
+    history
+}
+
+/// The verdict, and if there is none the verdicts with the two maps that the reason offers.
+fn verdicts(text: &str) -> Vec<Validity> {
+    let verdict = |map: &str| analysed(text, None, map).map(|found| found.report.validity);
+    let reason = match verdict("order=time") {
+        Ok(verdict) => return vec![verdict],
+        Err(reason) => reason,
+    };
+    let maps = reason.split("--map '").skip(1);
+    let maps = maps.filter_map(|rest| rest.split('\'').next());
+    Vec::from_iter(maps.map(|map| verdict(map).unwrap_or_else(|why| panic!("{why}\n{text}"))))
+}
+
+fn as_events(history: &[Call]) -> [String; 2] {
+    let [plain, keyed, _] = forms(history);
+    [plain, keyed]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn what_a_write_says_about_its_key_is_judged(
+        answer in prop::sample::select(&ANSWERS),
+        later in prop::collection::vec(prop::bool::weighted(0.3), 1..8),
+        wrong in any::<prop::sample::Index>(),
+    ) {
+        let are_deletes = [vec![false, false, false, true, false], later].concat();
+        for text in as_events(&history(answer, &are_deletes, None)) {
+            prop_assert_eq!(verdicts(&text), [Validity::Valid], "{}", text);
+        }
+        let wrong = Some(wrong.index(are_deletes.len()));
+        for text in as_events(&history(answer, &are_deletes, wrong)) {
+            prop_assert_eq!(verdicts(&text), [Validity::Valid, Validity::Invalid], "{}", text);
+        }
+    }
+}
+
+#[test]
+fn a_refusal_in_a_member_is_no_lost_write() {
+    for [success, refusal] in [
+        [
+            json!({ "wrong_leader": false }),
+            json!({ "wrong_leader": true }),
+        ],
+        [json!({ "accepted": true }), json!({ "accepted": false })],
+        [json!({ "stored": 1 }), json!({ "stored": 0 })],
+        [json!({ "index": 3 }), json!({ "leader": "n2" })],
+        [json!({ "r": "done" }), json!({ "r": "later" })],
+    ] {
+        let history = |read: i64| {
+            let put = |value: i64, answer: &Value| ("put", json!(value), answer.clone());
+            let get = ("get", Value::Null, json!(read));
+            [put(5, &success), put(6, &success), put(7, &refusal), get]
+        };
+        for text in as_events(&history(6)) {
+            assert_eq!(
+                verdicts(&text),
+                [Validity::Valid, Validity::Invalid],
+                "{text}"
+            );
+        }
+        for text in as_events(&history(9)) {
+            assert_eq!(verdicts(&text), [Validity::Invalid], "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_member_that_stands_beside_visible_writes_excuses_no_lost_one() {
+    for answer in ANSWERS {
+        let mut history = history(answer, &[false; 6], None);
+        history.last_mut().unwrap().2 = json!(14);
+        for text in as_events(&history) {
+            assert_eq!(verdicts(&text), [Validity::Invalid], "{text}");
+        }
+    }
+}
+
+#[test]
+fn harmless_members_change_no_verdict() {
+    let answer = |number: i64| {
+        let node = format!("n{}", 1 + number % 2);
+        let request = format!("r-{number}");
+        json!({ "leader": node, "request": request, "took_ms": number % 2, "retried": number > 5 })
+    };
+    for (read, right) in [(6, Validity::Valid), (5, Validity::Invalid)] {
+        let puts = [4, 5, 6].map(|value| ("put", json!(value), answer(value)));
+        let history = [&puts[..], &[("get", Value::Null, json!(read))]].concat();
+        for text in as_events(&history) {
+            assert_eq!(verdicts(&text), [right], "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_member_that_never_varies_may_be_an_answer() {
+    for (f, answer, read) in [
+        ("put", json!({ "created": true }), json!(6)),
+        ("put", json!({ "found": false }), json!(6)),
+        ("put", json!({ "previous": null }), json!(6)),
+        ("add", json!({ "added": false }), json!([5, 6])),
+    ] {
+        let update = |value: i64| (f, json!(value), answer.clone());
+        for text in as_events(&[update(5), update(6), ("read", Value::Null, read)]) {
+            assert_eq!(
+                verdicts(&text),
+                [Validity::Valid, Validity::Invalid],
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_delete_may_answer_the_previous_value() {
+    for (last, right) in [
+        (2, &[Validity::Valid][..]),
+        (1, &[Validity::Valid, Validity::Invalid]),
+    ] {
+        let put = |value: i64| ("put", json!(value), json!(value));
+        let delete = |before: Option<i64>| ("delete", Value::Null, json!({ "was": before }));
+        let get = ("get", Value::Null, Value::Null);
+        let history = [
+            put(1),
+            delete(Some(1)),
+            delete(None),
+            put(2),
+            delete(Some(last)),
+            get,
+        ];
+        for text in forms(&history) {
+            assert_eq!(verdicts(&text), right, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_code_for_a_new_key_is_judged_inside_a_result() {
+    let put = |code| format!(r#""op":"put","key":"k","value":1,"result":{{"status":{code}}}"#);
+    for (third, exit, says) in [(200, 0, "valid"), (201, 2, "'result.status:201=created'")] {
+        let text = calls(&[&put(201), &put(200), &put(third)]);
+        expect(&[], &text, exit, says);
+    }
+}
