@@ -1,4 +1,4 @@
-//! A member of a write's answer is judged whatever its name: it may say whether the key existed,
+//! A member of an update's answer is judged whatever its name: it may say whether the key existed,
 //! be the previous value, or mark a refusal.
 
 use faultbench_checkers::check::report::Validity;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::layouts::analysed;
 use super::voids::{Call, forms};
-use super::{calls, expect};
+use super::{calls, events, expect};
 
 /// What a write answers, given the previous value.
 type Answer = fn(Option<i64>) -> Value;
@@ -134,7 +134,13 @@ fn harmless_members_change_no_verdict() {
     let answer = |number: i64| {
         let node = format!("n{}", 1 + number % 2);
         let request = format!("r-{number}");
-        json!({ "leader": node, "request": request, "took_ms": number % 2, "retried": number > 5 })
+        json!({
+            "leader": node,
+            "leader_id": number % 2,
+            "request": request,
+            "took_ms": number % 2,
+            "retried": number > 5,
+        })
     };
     for (read, right) in [(6, Validity::Valid), (5, Validity::Invalid)] {
         let puts = [4, 5, 6].map(|value| ("put", json!(value), answer(value)));
@@ -194,4 +200,176 @@ fn a_code_for_a_new_key_is_judged_inside_a_result() {
         let text = calls(&[&put(201), &put(200), &put(third)]);
         expect(&[], &text, exit, says);
     }
+}
+
+/// Each function says with a word what it has found. The call `wrong` says the opposite.
+fn worded(words: [[&str; 2]; 3], wrong: Option<usize>) -> Vec<Call> {
+    let [put, cas, delete] = words;
+    let calls = [
+        ("put", json!(1), put, false),
+        ("put", json!(2), put, true),
+        ("cas", json!([2, 3]), cas, true),
+        ("cas", json!([7, 4]), cas, false),
+        ("cas", json!([3, 5]), cas, true),
+        ("delete", Value::Null, delete, true),
+        ("delete", Value::Null, delete, false),
+        ("put", json!(6), put, false),
+        ("delete", Value::Null, delete, true),
+        ("delete", Value::Null, delete, false),
+        ("cas", json!([6, 8]), cas, false),
+    ];
+    let answered =
+        calls
+            .into_iter()
+            .enumerate()
+            .map(|(number, (f, argument, words, has_found))| {
+                let word = words[usize::from(has_found != (wrong == Some(number)))];
+                (f, argument, json!({ "did": word }))
+            });
+    Vec::from_iter(answered.chain([("get", Value::Null, Value::Null)]))
+}
+
+#[test]
+fn the_words_of_all_functions_are_judged_together() {
+    for words in [
+        [
+            ["created", "updated"],
+            ["mismatch", "swapped"],
+            ["not_found", "deleted"],
+        ],
+        [["fresh", "again"], ["stale", "won"], ["gone", "dropped"]],
+    ] {
+        let [text, _] = as_events(&worded(words, None));
+        let reason = analysed(&text, None, "order=time").err().unwrap();
+        let map = reason.split('\'').nth(1).unwrap();
+        for wrong in [None].into_iter().chain((0..11).map(Some)) {
+            let [text, _] = as_events(&worded(words, wrong));
+            let options = ["--map", map, "--failed-cas-informs"];
+            expect(&options, &text, i32::from(wrong.is_some()), "");
+        }
+    }
+}
+
+#[test]
+fn writes_and_deletes_may_share_a_flag() {
+    let existed = |f, value, did| (f, value, json!({ "existed": did }));
+    for (answers, right) in [
+        ([true, false], &[Validity::Valid][..]),
+        ([true, true], &[Validity::Valid, Validity::Invalid]),
+    ] {
+        let puts = [
+            existed("put", json!(4), false),
+            existed("put", json!(5), true),
+        ];
+        let deletes = answers.map(|did| existed("delete", Value::Null, did));
+        let get = [("get", Value::Null, Value::Null)];
+        for text in as_events(&[&puts[..], &deletes, &get].concat()) {
+            assert_eq!(verdicts(&text), right, "{text}");
+        }
+    }
+    let history = [
+        existed("put", json!(4), false),
+        existed("delete", Value::Null, false),
+    ];
+    let map = "status=result.existed,result.existed:false=created";
+    expect(
+        &["--map", map],
+        &forms(&history)[2],
+        2,
+        "--map 'flag=delete'",
+    );
+}
+
+#[test]
+fn a_map_for_one_member_leaves_the_others_in_question() {
+    let previous = ["--map", "result=value.prev,f:put=get-and-set"];
+    let refused = events(&[
+        (0, "put", "1", r#"{"prev":null}"#),
+        (0, "put", "2", r#"{"error":"not leader"}"#),
+        (1, "put", "3", r#"{"prev":1}"#),
+    ]);
+    expect(
+        &previous,
+        &refused,
+        2,
+        "valid with --map 'error=value.error'",
+    );
+    let deleted = events(&[
+        (0, "put", "4", r#"{"prev":null}"#),
+        (0, "delete", "null", r#"{"prev":4}"#),
+        (0, "delete", "null", r#"{"prev":null}"#),
+        (0, "get", "null", "null"),
+    ]);
+    expect(&previous, &deleted, 0, "");
+    for (name, [success, refusal]) in [("accepted", ["true", "false"]), ("go", ["null", r#""n2""#])]
+    {
+        let [success, refusal] = [success, refusal].map(|word| format!(r#"{{"{name}":{word}}}"#));
+        let history = events(&[
+            (0, "put", "1", &success),
+            (0, "put", "2", &refusal),
+            (1, "get", "null", "1"),
+        ]);
+        expect(
+            &["--map", &format!("status=value.{name}")],
+            &history,
+            2,
+            "was refused",
+        );
+    }
+}
+
+#[test]
+fn of_two_flags_the_rarer_answers_a_swap() {
+    let history = calls(&[
+        r#""op":"put","value":1"#,
+        r#""op":"cas","value":[1,2],"result":{"accepted":true,"swapped":true}"#,
+        r#""op":"cas","value":[7,3],"result":{"accepted":true,"swapped":false}"#,
+        r#""op":"get","result":2"#,
+    ]);
+    expect(&["--map", "applied=result.accepted"], &history, 0, "");
+}
+
+#[test]
+fn a_flag_that_is_left_out_may_stand_for_a_new_key() {
+    let map = [
+        "--map",
+        "status=result.replaced,result.replaced:true=ok,result.replaced:=created",
+    ];
+    for (third, exit) in [(r#","replaced":true"#, 0), ("", 1)] {
+        let put = |flag| format!(r#""op":"put","value":1,"result":{{"ok":true{flag}}}"#);
+        let history = calls(&[&put(""), &put(r#","replaced":true"#), &put(third)]);
+        expect(&map, &history, exit, "");
+    }
+}
+
+#[test]
+fn a_latency_or_a_request_number_is_no_count_and_no_result() {
+    for name in ["latency_ms", "req"] {
+        let numbered = |f, argument, number: i64| (f, argument, json!({ name: number }));
+        let delete = |number| numbered("delete", Value::Null, number);
+        let get = ("get", Value::Null, Value::Null);
+        let history = [
+            ("put", json!(9), json!(9)),
+            delete(0),
+            delete(2),
+            delete(3),
+            get,
+        ];
+        for text in forms(&history) {
+            assert_eq!(verdicts(&text), [Validity::Valid], "{text}");
+        }
+    }
+    let put = r#""op":"put","value":1,"result":{"status":200,"node":"n3"}"#;
+    expect(&[], &calls(&[put, r#""op":"get","result":1"#]), 0, "");
+}
+
+#[test]
+fn a_declined_swap_does_not_create_its_key() {
+    let history = events(&[
+        (0, "cas", "[4,2]", "false"),
+        (0, "put", "1", r#"{"found":true}"#),
+        (0, "delete", "null", "null"),
+        (0, "put", "2", r#"{"found":false}"#),
+    ]);
+    expect(&["--map", "found=value.found"], &history, 1, "");
 }

@@ -32,6 +32,8 @@ struct Tally {
     /// Of the news: the integers, and those that end with the call's own argument.
     numbers: usize,
     extended: usize,
+    /// Of the news: the objects that no client has written. Their members have their own readings.
+    wrappers: usize,
 }
 
 impl Tally {
@@ -57,6 +59,7 @@ impl Tally {
             self.news += 1;
             self.written += usize::from(is_written);
             self.telling += usize::from(is_written && !matches!(answer, Value::Int(0 | 1)));
+            self.wrappers += usize::from(!is_written && matches!(answer, Value::Map(_)));
             self.numbers += usize::from(answer.as_int().is_some());
             self.extended +=
                 usize::from(argument.is_some_and(|own| text.ends_with(&*word_of(own))));
@@ -79,7 +82,7 @@ impl Tally {
     }
 
     fn is_possible(&self) -> bool {
-        self.telling > 0 || self.blanks > 0 && self.echoes < self.news
+        self.telling > 0 || self.blanks > 0 && self.echoes + self.wrappers < self.news
     }
 }
 

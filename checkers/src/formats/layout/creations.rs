@@ -7,7 +7,7 @@ use super::guesses::Guesses;
 use super::habits::Habits;
 use super::roles::Roles;
 use super::table::{Col, Table};
-use crate::formats::lexicon::{Meaning, Role, Usage};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::unused;
 
@@ -40,6 +40,7 @@ pub(super) fn find(
             has_code |= word == HTTP_CREATED && roles.of(column) == Some(Role::Status);
             has_other |= word != HTTP_CREATED;
         }
+        share_with_removals(table, calls, column, habits, guesses);
         // Some stores answer every write with that code.
         if has_code && has_other && table.map.meaning(path, HTTP_CREATED).is_none() {
             guesses.rivals.push(Rival {
@@ -48,6 +49,44 @@ pub(super) fn find(
                 other: Map::of_word(path, HTTP_CREATED, CREATED),
                 is_stricter: true,
             });
+        }
+    }
+}
+
+/// If a write says with false that its key did not exist, the same flag answers a removal. One that
+/// is never true there may be the unused field of a struct.
+fn share_with_removals(
+    table: &Table,
+    calls: &Calls,
+    column: Col,
+    habits: &mut [Habits],
+    guesses: &mut Guesses,
+) {
+    let (path, map) = (&table.columns[column].path, &table.map);
+    let is_creation = |word: &&str| map.meaning(path, word) == Some(CREATED);
+    if !["false", "0", ""].iter().any(is_creation) {
+        return;
+    }
+    let functions = (0..).zip(&calls.functions.all).zip(habits);
+    for ((number, function), habits) in functions {
+        let f = &function.name;
+        if !function.removes() || map.is_void(f) || habits.flag.is_some() {
+            continue;
+        }
+        let own = calls
+            .all
+            .iter()
+            .filter(|call| call.f == number && call.outcome == Meaning::Ok);
+        let flags = own.filter_map(|call| lexicon::truth(table.cell(call.answered()?, column)?));
+        match flags.max() {
+            Some(is_set) if is_set || map.answers_flag(f) => habits.flag = Some(column),
+            Some(_) => guesses.rivals.push(Rival {
+                question: format!("whether `{path}` is the answer of `{f}`"),
+                this: Map::of_void(f),
+                other: Map::of_flag(f),
+                is_stricter: true,
+            }),
+            None => {}
         }
     }
 }

@@ -359,6 +359,9 @@ impl Data<'_> {
             .table
             .cell(call.answered().filter(|_| is_judged)?, column);
         let Column { path, words, .. } = &self.table.columns[column];
+        if cell.is_none() && self.table.map.meaning(path, "") == Some(CREATED) {
+            return Some(false);
+        }
         let omits_false = *words == [Value::Bool(true)] && self.table.map.tells_creation(path);
         let cell = cell.or(omits_false.then_some(&Value::Bool(false)))?;
         if !self.table.map.tells_creation(path) {

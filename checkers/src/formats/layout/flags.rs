@@ -22,6 +22,7 @@ struct Flag {
     role: Role,
     /// The first call in which it is true.
     first_true: Option<usize>,
+    trues: usize,
     is_ever_false: bool,
     is_false_beside_data: bool,
     is_in_result: bool,
@@ -90,12 +91,14 @@ fn seen((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Vec<Flag>> {
                     column,
                     role,
                     first_true: None,
+                    trues: 0,
                     is_ever_false: false,
                     is_false_beside_data: false,
                     is_in_result: (table.lineage(column))
                         .any(|at| roles.of(at) == Some(Role::Result)),
                 });
                 flag.first_true = flag.first_true.or(truth.then_some(number));
+                flag.trues += usize::from(truth);
                 flag.is_ever_false |= !truth;
                 flag.is_false_beside_data |= !truth && has_data((table, roles), row);
             }
@@ -174,7 +177,9 @@ impl File<'_> {
         let mut possible = (flags.iter().copied())
             .filter(|flag| flag.first_true.is_some() || !self.names_removal(flag));
         let is_own = |flag: &&Flag| flag.first_true.is_some() || !self.is_ever_true(flag);
-        if let Some(own) = possible.clone().find(is_own) {
+        // Another flag may only say that the store has accepted the call.
+        let rarity = |flag: &&Flag| (flag.first_true.is_none(), flag.trues);
+        if let Some(own) = possible.clone().filter(is_own).min_by_key(rarity) {
             return Some(own);
         }
         let shared = possible.next().filter(|_| !map.is_void(f))?;

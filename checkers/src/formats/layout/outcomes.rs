@@ -389,7 +389,11 @@ impl Clues<'_> {
         let table = self.table;
         let refusal = || {
             let found = format!("the status `{word:.60}` in `{path}`");
-            let choices = ["ok", "fail", "info", "absent"].map(entry);
+            let creation = (function.usage == Usage::Writes).then_some(CREATED);
+            let choices = ["ok", "fail", "info", "absent"]
+                .into_iter()
+                .chain(creation)
+                .map(entry);
             Refusal::of(table, row, [&found, "a known status"], choices)
         };
         if !is_trouble && (!self.successes.contains(&(at, call.f)) || reads && has_data) {

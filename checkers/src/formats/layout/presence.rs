@@ -45,11 +45,17 @@ pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock
     };
     let are_keyed = calls.all.iter().all(|call| pair(call).is_some());
     let mut keys = FxHashMap::<String, Key>::default();
-    for call in calls
-        .all
-        .iter()
-        .filter(|call| data.usage(call) != Usage::Reads)
-    {
+    let may_have_effect = |call: &&Call| {
+        let is_declined = data.usage(call) == Usage::Swaps
+            && call.outcome == Meaning::Ok
+            && data
+                .result(call, &Value::Nil)
+                .is_ok_and(|result| result == Value::Bool(false));
+        data.usage(call) != Usage::Reads
+            && matches!(call.outcome, Meaning::Ok | Meaning::Info | Meaning::Invoke)
+            && !is_declined
+    };
+    for call in calls.all.iter().filter(may_have_effect) {
         let in_value = || Some(pair(call).filter(|_| are_keyed)?.swap_remove(0));
         let key = data
             .key(call)

@@ -42,11 +42,17 @@ impl Data<'_> {
             .iter()
             .filter(|part| lexicon::truth(&part.value).is_some());
         let flags = flags.flat_map(|part| {
-            let is_member = function.usage == Usage::Writes && part.path != *path;
-            let creation = || Map::of_successes_but(&part.path, &word_of(&part.value), CREATED);
+            let may_tell_presence = function.usage == Usage::Writes
+                && matches!(part.value, Value::Bool(_))
+                && part.path != *path
+                && !self.has_role(&part.path);
+            let creations = ["false", "true"]
+                .into_iter()
+                .filter(move |_| may_tell_presence);
+            let creations = creations.map(|word| Map::of_successes_but(&part.path, word, CREATED));
             [parts::unwrapping(Role::Applied, part, &parts)]
                 .into_iter()
-                .chain(is_member.then(creation))
+                .chain(creations)
         });
         let echoed = self.roles.left(self.table).into_iter();
         let echoed = echoed.filter(|(at, _)| {

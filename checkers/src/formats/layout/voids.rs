@@ -6,7 +6,7 @@ use super::data::Data;
 use super::table::Col;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{result_of, word_of};
-use crate::formats::unused::is_words;
+use crate::formats::unused::{is_incidental, is_words};
 use crate::history::Value;
 
 impl Data<'_> {
@@ -26,6 +26,21 @@ impl Data<'_> {
             || self.table.map.is_void(&function.name)
             || result.as_name().and_then(Meaning::of).is_some()
             || self.is_explained(result, column)
+            || matches!(function.usage, Usage::Writes | Usage::Swaps)
+                && !self.roles.are_standard
+                && self.has_only_remarks(result, column)
+    }
+
+    /// Whether a result is an object whose members all describe the circumstances of the call, or
+    /// say that the key exists.
+    fn has_only_remarks(&self, result: &Value, column: Col) -> bool {
+        let is_remark = |(name, _): &(Value, Value)| {
+            let path = || format!("{}.{}", self.table.columns[column].path, word_of(name));
+            is_incidental(&word_of(name))
+                || self.table.map.ignores(&path())
+                || self.table.find(&path()).and_then(|at| self.roles.of(at)) == Some(Role::Found)
+        };
+        matches!(result, Value::Map(members) if members.iter().all(is_remark))
     }
 
     /// Whether the result only names its function, or the map says what it means.

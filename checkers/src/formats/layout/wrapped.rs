@@ -7,12 +7,13 @@ use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
 use super::data::Data;
-use super::members;
+use super::members::Members;
 use super::parts::{self, ITEMS_MAX, Part, unwrapping};
 use super::table::{Col, Row, opened};
 use crate::formats::hints::role_in_outcome;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
+use crate::formats::unused;
 use crate::history::Value;
 
 /// The most such readings of a file that are checked.
@@ -46,19 +47,36 @@ impl Data<'_> {
         self.roles.all(Role::Result).iter().chain(values).copied()
     }
 
-    pub fn repeats_argument(&self, call: &Call, row: Row, column: Col) -> bool {
-        self.argument(call).ok().as_ref() == self.table.whole(row, column).as_deref()
+    /// Whether a call changes a value and answers with what it was or became.
+    pub fn answers_state(&self, call: &Call) -> bool {
+        let f = &self.functions[call.f as usize].name;
+        lexicon::is_answering_write(f) || self.usage(call) == Usage::Other && lexicon::may_count(f)
     }
 
-    /// Whether a call returns a stored value, and its completion's value is an object around the
-    /// field of results.
+    /// Whether an update's answer is its argument, or a value that it may have replaced.
+    pub fn is_stored(
+        &self,
+        call: &Call,
+        (row, column): (Row, Col),
+        written: &impl Deref<Target = FxHashSet<String>>,
+    ) -> bool {
+        let answer = self.table.whole(row, column);
+        self.argument(call).ok().as_ref() == answer.as_deref()
+            || self.answers_state(call)
+                && answer.is_some_and(|own| written.contains(&own.identity()))
+    }
+
+    /// Whether the value of a completion is an object around the field of results. An update that
+    /// lacks this field may have another answer.
     pub fn wraps_result(&self, call: &Call, row: Row) -> bool {
         let is_wrapper =
             |at: Col| self.roles.of(at) == Some(Role::Value) && self.table.cell(row, at).is_none();
         let mut results = self.roles.all(Role::Result).iter();
         let f = &self.functions[call.f as usize].name;
-        (self.usage(call) == Usage::Reads || lexicon::is_answering_write(f))
-            && results.any(|at| self.table.lineage(*at).any(is_wrapper))
+        results.any(|at| self.table.lineage(*at).any(is_wrapper))
+            && (self.usage(call) == Usage::Reads
+                || lexicon::is_answering_write(f)
+                || !self.lacks(Some(row), &[Role::Result]))
     }
 }
 
@@ -80,7 +98,7 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
         || updates.any(|function| !function.removes())
         || answers.any(has_long_lists);
     let written = LazyCell::new(|| written(data, calls));
-    let of_members = members::rivals(data, calls, &written);
+    let members = Members::of(data, calls, &written);
     let mut rivals: Vec<Rival> = Vec::new();
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let Some(row) = call.answered() else {
@@ -96,9 +114,14 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
                 }
                 Usage::Reads if stores_plain_values => of_read(data, row, column),
                 Usage::Reads => Vec::from_iter(of_document(data, row, column, &written)),
-                Usage::Other => Vec::new(),
+                Usage::Other if !data.answers_state(call) => Vec::new(),
                 _ if functions[call.f as usize].name == "txn" => Vec::new(),
-                _ => of_update(data, call, (row, column), &of_members),
+                _ => match parts::of(data.table, row, column) {
+                    parts if parts.is_empty() || data.is_stored(call, (row, column), &written) => {
+                        Vec::new()
+                    }
+                    parts => of_update(data, call, &parts, &members),
+                },
             };
             for rival in found {
                 if rivals.len() < RIVALS_MAX && !rivals.contains(&rival) {
@@ -107,7 +130,13 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             }
         }
     }
-    [rivals, of_members].concat()
+    // The user sees the first reading that changes the verdict, so the least likely come last.
+    let is_judged = |rival: &Rival| {
+        let mut flags = members.judged_flags.iter();
+        flags.any(|(_, path)| rival.other.fields.contains(&(Role::Applied, path.clone())))
+    };
+    let (unlikely, likely) = rivals.into_iter().partition(is_judged);
+    [members.statuses, likely, members.rivals, unlikely].concat()
 }
 
 /// The identities of the values that clients have sent.
@@ -191,45 +220,37 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
 }
 
 /// The readings in which a part of an update's answer is its total, its flag, or how it ended.
-fn of_update(
-    data: &Data,
-    call: &Call,
-    (row, column): (Row, Col),
-    of_members: &[Rival],
-) -> Vec<Rival> {
-    let (table, f) = (data.table, &data.functions[call.f as usize].name);
-    if data.repeats_argument(call, row, column) {
-        return Vec::new();
-    }
-    let is_write = data.usage(call) == Usage::Writes;
-    let is_answered = table.map.is_void(f) || data.flag(call).is_some();
+fn of_update(data: &Data, call: &Call, parts: &[Part], members: &Members) -> Vec<Rival> {
+    let (usage, f) = (data.usage(call), &data.functions[call.f as usize].name);
+    let is_answered =
+        data.table.map.is_void(f) || data.flag(call).is_some() || usage == Usage::Other;
     let mut rivals = Vec::new();
-    let parts = parts::of(table, row, column);
     for part @ Part { path, value } in parts.iter().filter(|part| !data.has_role(&part.path)) {
+        let place = (call.f, path.clone());
         let is_total = lexicon::whole_number(value).is_some() && lexicon::may_count(f);
-        let is_previous = || {
-            of_members
-                .iter()
-                .any(|rival| rival.other.fields.contains(&(Role::Result, path.clone())))
-        };
-        let is_count =
-            data.usage(call) == Usage::Updates && lexicon::truth(value).is_some() && !is_previous();
+        let is_count = usage == Usage::Updates
+            && lexicon::truth(value).is_some()
+            && !members.other_than_flags.contains(&place);
         let role = role_in_outcome(part.name(), value)
             .or(is_total.then_some(Role::Result))
             .or(is_count.then_some(Role::Applied));
         let rival = match role {
-            Some(role @ (Role::Status | Role::Error)) => as_outcome(role, part, &parts),
+            Some(role @ (Role::Status | Role::Error)) => as_outcome(role, part, parts),
             // A write has no condition, so `members` finds out what its other flags say.
-            Some(Role::Applied) if is_write && !Role::Applied.fits(part.name()) => continue,
-            Some(role) if !is_answered => Rival {
+            Some(Role::Applied) if usage == Usage::Writes && !Role::Applied.fits(part.name()) => {
+                continue;
+            }
+            Some(role) if !is_answered && !unused::is_incidental(part.name()) => Rival {
                 question: format!("whether `{path}` is the result of `{f}`"),
                 this: Map::of_void(f),
-                other: unwrapping(role, part, &parts),
+                other: unwrapping(role, part, parts),
                 is_stricter: false,
             },
             _ => continue,
         };
-        rivals.extend(rival.both_ways());
+        let [milder, stricter] = rival.both_ways();
+        rivals.push(milder);
+        rivals.extend((!members.judged_flags.contains(&place)).then_some(stricter));
     }
     rivals
 }
