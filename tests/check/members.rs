@@ -373,3 +373,34 @@ fn a_declined_swap_does_not_create_its_key() {
     ]);
     expect(&["--map", "found=value.found"], &history, 1, "");
 }
+
+#[test]
+fn one_of_two_overlapping_writes_must_have_created_the_key() {
+    for (first, exit) in [(false, 0), (true, 1)] {
+        let put = |client, found| {
+            let span = r#""start":20,"end":30"#;
+            format!(r#"{{"client":{client},"op":"put","value":{client},"found":{found},{span}}}"#)
+        };
+        let before = calls(&[r#""op":"put","value":9,"found":false"#, r#""op":"delete""#]);
+        let history = format!("{before}{}\n{}\n", put(4, first), put(5, true));
+        expect(&[], &history, exit, "");
+    }
+}
+
+#[test]
+fn a_swap_that_a_status_declines_still_shows_what_it_found() {
+    for (found, exit) in [(1, 0), (9, 1)] {
+        let answer = format!(r#"{{"success":false,"current":{found}}}"#);
+        let history = events(&[
+            (0, "write", "1", "1"),
+            (0, "cas", "[7,3]", &answer),
+            (0, "cas", "[1,2]", r#"{"success":true,"current":1}"#),
+        ]);
+        expect(
+            &["--map", "status=value.success,current=cas"],
+            &history,
+            exit,
+            "",
+        );
+    }
+}

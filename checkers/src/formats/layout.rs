@@ -46,6 +46,7 @@ pub(super) use guesses::Guesses;
 pub(super) use refusal::Refusal;
 pub use table::FIELDS_MAX;
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 use super::arrangement::{Arranged, Placed};
@@ -61,6 +62,7 @@ use calls::{Call, Calls};
 use clock::Clock;
 use data::Data;
 use durations::Durations;
+use functions::Function;
 use habits::Habits;
 use impossible::Impossible;
 use leftovers::Gaps;
@@ -193,6 +195,7 @@ pub(super) struct Layout {
     habits: Vec<Habits>,
     zeros: Zeros,
     impossible: Impossible,
+    has_overwrites: bool,
     clock: Clock,
     events: Sequence,
 }
@@ -240,6 +243,7 @@ impl Layout {
             habits,
             zeros: Zeros::default(),
             impossible: Impossible::default(),
+            has_overwrites: false,
             events: Sequence::of((&table, &roles), &clock, durations, &mut calls)?,
             table,
             roles,
@@ -266,6 +270,7 @@ impl Layout {
             guesses.rivals.extend(find(&self.data(), &self.calls));
         }
         self.zeros = Zeros::infer(&self.data(), &self.calls, guesses);
+        self.has_overwrites = presence::suits_overwrites(&self.data(), &self.calls);
         let calls = (&self.calls, &self.clock);
         self.impossible = Impossible::find(&self.data(), calls, &mut guesses.rivals);
         Ok(())
@@ -389,12 +394,14 @@ impl Layout {
         let (data, function) = (self.data(), &self.calls.functions.all[call.f as usize]);
         let argument = self.zeros.in_argument(&data, &call, data.argument(&call)?);
         let found = data.found_by_refusal(&call);
-        let has_created =
-            function.usage == Usage::Writes && data.has_found_key(&call) == Some(false);
+        let has_found_key = data
+            .has_found_key(&call)
+            .filter(|_| function.usage == Usage::Writes);
         let (kind, value) = match call.outcome {
             _ if !is_end => (OpType::Invoke, argument),
             _ if found.is_some() => (OpType::Fail, found.unwrap_or_default()),
-            Meaning::Ok if has_created => (OpType::Ok, Value::Nil),
+            Meaning::Ok if has_found_key == Some(false) => (OpType::Ok, Value::Nil),
+            Meaning::Ok if has_found_key.is_some() && self.has_overwrites => (OpType::Ok, argument),
             Meaning::Ok => {
                 let result = data.result(&call, &argument)?;
                 (OpType::Ok, self.zeros.in_result(&data, &call, result))
@@ -423,7 +430,7 @@ impl Layout {
             time: time.map(times::nanoseconds),
             kind,
             process: Process::Client(event.process),
-            f: if has_created { "get-and-set".into() } else { function.name.clone() },
+            f: self.name_in_history(function, has_found_key),
             value: versions::joined(fields, (&call, function.usage), kind, value),
             key: data.key(&call)?,
             // An error would leave open whether the store has compared the value.
@@ -445,6 +452,19 @@ impl Layout {
             op.mark_contradiction(part);
         }
         Ok((row, op))
+    }
+
+    /// A write that says whether it has found its key becomes the function that judges this.
+    fn name_in_history(
+        &self,
+        function: &Function,
+        has_found_key: Option<bool>,
+    ) -> Cow<'static, str> {
+        match has_found_key {
+            Some(false) => "get-and-set".into(),
+            Some(true) if self.has_overwrites => "overwrite".into(),
+            _ => function.name.clone(),
+        }
     }
 
     fn other(&self, row: Row) -> Op {

@@ -126,6 +126,7 @@ pub static MODELS: &[ModelKind] = &[
             "append",
             "delete",
             "cas",
+            "overwrite",
             "get-and-set",
             "get-and-append",
             "append-and-get",

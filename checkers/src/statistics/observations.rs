@@ -27,6 +27,7 @@ const UPDATES: &[&str] = &[
     "increment",
     "insert",
     "open",
+    "overwrite",
     "push",
     "put",
     "put-with-ttl",

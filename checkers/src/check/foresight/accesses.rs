@@ -97,7 +97,7 @@ impl Reads {
                 (0..10).for_each(|digit| visit(it.with(&Value::Int(digit))));
             }
             ("w" | "write" | "put" | "append" | "add" | "broadcast" | "enqueue" | "push", _)
-            | ("insert" | "inc" | "increment" | "decrement" | "get-and-set", _)
+            | ("insert" | "inc" | "increment" | "decrement" | "overwrite" | "get-and-set", _)
             | ("add-and-get" | "get-and-add" | "get-and-append" | "append-and-get", _) => visit(it),
             _ => {}
         });

@@ -427,7 +427,16 @@ impl Data<'_> {
         let is_declined = call.outcome == Meaning::Ok && self.flag(call) == Some(false);
         let has_failed = matches!(call.outcome, Meaning::No | Meaning::Fail);
         let result = (is_declined || has_failed).then(|| self.telling_result(call));
-        Some(result??.1.into_owned())
+        let in_value = || {
+            let is_shared = self.roles.are_events && call.outcome == Meaning::No;
+            let answer = self
+                .value(call.answered().filter(|_| is_shared), Role::Value)
+                .ok()??;
+            let is_argument = self.argument(call).is_ok_and(|asked| asked == answer);
+            (!is_argument && swaps::found_in(&answer).is_some()).then_some(answer)
+        };
+        let in_result = result?.map(|(_, result)| result.into_owned());
+        in_result.or_else(in_value)
     }
 
     /// Notes on the results that a flag overrules, so that no checker sees them.

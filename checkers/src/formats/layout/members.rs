@@ -71,12 +71,12 @@ impl Members {
             if previous.is_some() || !member.is_mostly_flags() {
                 found.other_than_flags.insert(member.place());
             }
-            let is_open = !data.table.map.is_void(&member.function.name)
-                && data.habits[member.f as usize].existed.is_none();
+            let is_void = data.table.map.is_void(&member.function.name);
             if let Some(rival) = previous {
-                found.rivals.extend(is_open.then_some(rival));
+                found.rivals.extend((!is_void).then_some(rival));
                 continue;
             }
+            let is_open = !is_void && data.habits[member.f as usize].existed.is_none();
             others.push(member);
             if is_open && let Some(of_new_key) = member.flag_of_new_key() {
                 found.rivals.push(member.as_presence(&of_new_key));

@@ -1,5 +1,5 @@
-//! Finds the writes that say that their key existed, although every earlier write had been deleted.
-//! No model has such an operation.
+//! Judges the writes that say that their key existed. Only the model `kv` has such an operation,
+//! so this also finds those before which every earlier write had been deleted.
 
 use rustc_hash::FxHashMap;
 
@@ -33,6 +33,23 @@ fn span(data: &Data, clock: &Clock, call: &Call) -> Option<Span> {
         end.filter(|_| call.outcome == Meaning::Ok)
             .unwrap_or(i128::MAX),
     ))
+}
+
+/// Whether the model is `kv`, and takes no key that exists for a missing one.
+pub(super) fn suits_overwrites(data: &Data, calls: &Calls) -> bool {
+    let (map, functions) = (&data.table.map, data.functions);
+    let empties_key = |call: &Call| {
+        let is_empty = |value: Value| value.is_nil() || value.as_name() == Some("");
+        let stored = || data.stored(call).or_else(|| data.argument(call).ok());
+        let function = &functions[call.f as usize];
+        function.usage != Usage::Reads && !function.removes() && stored().is_none_or(is_empty)
+    };
+    data.habits.iter().any(|habits| habits.existed.is_some())
+        && functions.iter().any(|function| function.removes())
+        && !functions.iter().any(|function| function.adds())
+        && !map.has_initial_value
+        && map.nil.is_empty()
+        && !calls.all.iter().any(empties_key)
 }
 
 pub(super) fn impossible_writes<'c>(data: &Data, calls: &'c Calls, clock: &Clock) -> Vec<&'c Call> {

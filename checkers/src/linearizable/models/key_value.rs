@@ -2,9 +2,10 @@
 //!
 //! A missing key is modelled as the empty string, as in Porcupine, because some stores return ""
 //! for a missing key. Nil is also treated as the empty string. A `delete` may answer whether
-//! the key existed. `get-and-set` and `get-and-append` answer the previous value, and
-//! `append-and-get` the new one. As in Redis, a key that is missing or holds an integer is also a
-//! counter, with `increment`, `decrement`, `add-and-get` and `get-and-add`.
+//! the key existed, and an `overwrite` is a put that has found it. `get-and-set` and
+//! `get-and-append` answer the previous value, and `append-and-get` the new one. As in Redis, a key
+//! that is missing or holds an integer is also a counter, with `increment`, `decrement`,
+//! `add-and-get` and `get-and-add`.
 //!
 //! To keep the search small, a value gets its own state only if it is a prefix of an observed
 //! string. Appends cannot turn any other value into an observed string, so all other values share
@@ -33,8 +34,8 @@ pub enum KeyValueOp {
     /// A delete is a put of the empty string.
     Put(StringId),
     Append(StringId),
-    /// A delete that answered that the key existed.
-    Take,
+    /// A put or a delete that answered that the key existed.
+    Overwrite(StringId),
     /// A put that answered the previous value.
     Replace {
         old: StringId,
@@ -117,7 +118,9 @@ impl Model for KeyValue {
                 Held::Seen(text) => self.held(&format!("{text}{}", self.string(value))),
                 Held::Unseen => Held::Unseen,
             }),
-            KeyValueOp::Take => (!self.holds(state, EMPTY)).then(|| self.held("")),
+            KeyValueOp::Overwrite(value) => {
+                (!self.holds(state, EMPTY)).then(|| self.held(self.string(value)))
+            }
             KeyValueOp::Extend { part, whole } => {
                 let after = self.step(state, &KeyValueOp::Append(part));
                 after.filter(|after| self.holds(after, whole))
@@ -222,8 +225,8 @@ fn order_as_register(ops: &[Interval<KeyValueOp>], init: StringId) -> Option<Vec
             KeyValueOp::Cas { old, new } | KeyValueOp::Replace { old, new } => {
                 RegisterOp::Cas { old, new }
             }
-            KeyValueOp::Append(_) | KeyValueOp::Extend { .. } | KeyValueOp::Take => return None,
-            KeyValueOp::Differs(_) | KeyValueOp::Add(..) => return None,
+            KeyValueOp::Append(_) | KeyValueOp::Extend { .. } => return None,
+            KeyValueOp::Overwrite(_) | KeyValueOp::Differs(_) | KeyValueOp::Add(..) => return None,
         }))
     };
     let ops: Vec<_> = ops.iter().map(of_register).collect::<Option<_>>()?;
@@ -249,7 +252,7 @@ impl Vocabulary for KeyValues {
     fn invoked(&mut self, op: &Op) -> Result<KeyValueOp, OpError> {
         Ok(match op.f.as_ref() {
             "get" => KeyValueOp::Get(EMPTY),
-            "put" | "get-and-set" => KeyValueOp::Put(self.id(&op.value)),
+            "put" | "overwrite" | "get-and-set" => KeyValueOp::Put(self.id(&op.value)),
             "append" | "get-and-append" | "append-and-get" => {
                 KeyValueOp::Append(self.id(&op.value))
             }
@@ -279,7 +282,15 @@ impl Vocabulary for KeyValues {
             }
             KeyValueOp::Put(EMPTY) if op.f == "delete" && matches!(op.value, Value::Bool(_)) => {
                 let absent = KeyValueOp::Get(self.find(EMPTY));
-                if op.value == Value::Bool(true) { KeyValueOp::Take } else { absent }
+                if op.value == Value::Bool(true) {
+                    KeyValueOp::Overwrite(EMPTY)
+                } else {
+                    absent
+                }
+            }
+            KeyValueOp::Put(new) if op.f == "overwrite" => {
+                self.find(EMPTY);
+                KeyValueOp::Overwrite(*new)
             }
             KeyValueOp::Put(new) if op.f == "get-and-set" => {
                 let old = self.id(&op.value);
@@ -338,7 +349,8 @@ impl Vocabulary for KeyValues {
         match *op {
             KeyValueOp::Get(id) => format!("get of {}", text(id)),
             KeyValueOp::Put(EMPTY) => "delete".to_owned(),
-            KeyValueOp::Take => "delete that found the key".to_owned(),
+            KeyValueOp::Overwrite(EMPTY) => "delete that found the key".to_owned(),
+            KeyValueOp::Overwrite(id) => format!("put of {} that found the key", text(id)),
             KeyValueOp::Put(id) => format!("put of {}", text(id)),
             KeyValueOp::Append(id) => format!("append of {}", text(id)),
             KeyValueOp::Replace { old, new } => {

@@ -285,7 +285,7 @@ fn multi_register_ops() -> Vec<Box<[Micro]>> {
 }
 
 fn key_values_and_ops() -> (KeyValues, Vec<KeyValueOp>) {
-    use KeyValueOp::{Append, Cas, Get, Put};
+    use KeyValueOp::{Append, Cas, Get, Overwrite, Put};
     let mut vocabulary = KeyValues::new(&params());
     let mut id = |text: &str| {
         let id = vocabulary.id(&Value::str(text));
@@ -305,6 +305,8 @@ fn key_values_and_ops() -> (KeyValues, Vec<KeyValueOp>) {
         Put(0),
         Get(0),
         Cas { old: ab, new: a },
+        Overwrite(b),
+        Overwrite(0),
     ];
     (vocabulary, ops)
 }
