@@ -404,3 +404,18 @@ fn a_swap_that_a_status_declines_still_shows_what_it_found() {
         );
     }
 }
+
+#[test]
+fn a_request_id_beside_a_status_leaves_a_delete_judged() {
+    for (codes, exit) in [([204, 404, 404], 0), ([204, 404, 204], 1)] {
+        let answer = |code| json!({ "status": code, "request_id": "a3fc" });
+        let deletes = codes.map(|code| ("delete", Value::Null, answer(code)));
+        let history = [&[("put", json!(4), answer(200))][..], &deletes].concat();
+        let fields = ["value", "value.1", "result"];
+        for (text, field) in forms(&history).iter().zip(fields) {
+            let map = format!("status={field}.status");
+            let map = if field == "value.1" { map + ",key=value.0,value=value.1" } else { map };
+            expect(&["--map", &map], text, exit, "");
+        }
+    }
+}

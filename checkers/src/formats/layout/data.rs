@@ -310,6 +310,9 @@ impl Data<'_> {
             (Usage::Updates, ..) if let Some(was_there) = self.has_found_key(call) => {
                 Ok(Value::Bool(!was_there))
             }
+            (.., Some((column, _))) if habits.tells_absence && self.has_status_in(call, column) => {
+                Ok(Value::Bool(true))
+            }
             (.., Some((column, result))) if self.may_be_refusal(call, &result, column) => {
                 Ok(result.into_owned())
             }

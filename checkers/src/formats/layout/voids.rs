@@ -43,6 +43,16 @@ impl Data<'_> {
         matches!(result, Value::Map(members) if members.iter().all(is_remark))
     }
 
+    /// Whether a member of this field is the status, so that the others do not answer the call.
+    pub fn has_status_in(&self, call: &Call, column: Col) -> bool {
+        let is_member = |at: &Col| self.table.lineage(*at).skip(1).any(|above| above == column);
+        self.roles.all(Role::Status).iter().any(is_member)
+            && !self
+                .table
+                .map
+                .is_void(&self.functions[call.f as usize].name)
+    }
+
     /// Whether the result only names its function, or the map says what it means.
     fn is_explained(&self, result: &Value, column: Col) -> bool {
         let map = &self.table.map;
