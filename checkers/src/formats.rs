@@ -30,6 +30,7 @@ mod extras;
 mod fields;
 mod hindsight;
 pub(crate) mod hints;
+pub(crate) mod ids;
 mod in_order;
 mod jepsen_log;
 mod json;

@@ -17,6 +17,7 @@ mod outcomes;
 mod own_runs;
 mod readings;
 mod refusals;
+mod refused_calls;
 mod spellings;
 mod structs;
 mod unused;

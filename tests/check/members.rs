@@ -79,11 +79,31 @@ proptest! {
     ) {
         let are_deletes = [vec![false, false, false, true, false], later].concat();
         for text in as_events(&history(answer, &are_deletes, None)) {
-            prop_assert_eq!(verdicts(&text), [Validity::Valid], "{}", text);
+            // The names `fresh` and `replaced` do not tell which value stands for a new key.
+            let is_open = ["fresh", "replaced"].iter().any(|name| text.contains(name));
+            let right = &[Validity::Valid, Validity::Invalid][..1 + usize::from(is_open)];
+            prop_assert_eq!(verdicts(&text), right, "{}", text);
         }
         let wrong = Some(wrong.index(are_deletes.len()));
         for text in as_events(&history(answer, &are_deletes, wrong)) {
             prop_assert_eq!(verdicts(&text), [Validity::Valid, Validity::Invalid], "{}", text);
+        }
+    }
+}
+
+#[test]
+fn a_store_that_always_misjudges_its_key_is_not_valid() {
+    let backwards: [Answer; 5] = [
+        |before| json!({ "created": before.is_some() }),
+        |before| json!({ "existed": before.is_none() }),
+        |before| json!({ "fresh": before.is_some() }),
+        |before| json!({ "did": if before.is_some() { "created" } else { "updated" } }),
+        |before| json!({ "did": if before.is_some() { "fresh" } else { "again" } }),
+    ];
+    for answer in backwards {
+        for text in as_events(&history(answer, &[false, false, true, false], None)) {
+            let right = [Validity::Valid, Validity::Invalid];
+            assert_eq!(verdicts(&text), right, "{text}");
         }
     }
 }
@@ -97,7 +117,7 @@ fn a_refusal_in_a_member_is_no_lost_write() {
         ],
         [json!({ "accepted": true }), json!({ "accepted": false })],
         [json!({ "stored": 1 }), json!({ "stored": 0 })],
-        [json!({ "index": 3 }), json!({ "leader": "n2" })],
+        [json!({ "node": "n1" }), json!({ "leader": "n2" })],
         [json!({ "r": "done" }), json!({ "r": "later" })],
     ] {
         let history = |read: i64| {
@@ -156,6 +176,8 @@ fn a_member_that_never_varies_may_be_an_answer() {
     for (f, answer, read) in [
         ("put", json!({ "created": true }), json!(6)),
         ("put", json!({ "found": false }), json!(6)),
+        ("put", json!({ "existed": 0 }), json!(6)),
+        ("put", json!({ "result": "created" }), json!(6)),
         ("put", json!({ "previous": null }), json!(6)),
         ("add", json!({ "added": false }), json!([5, 6])),
     ] {

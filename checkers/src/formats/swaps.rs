@@ -123,6 +123,7 @@ pub(crate) fn found_in(answer: &Value) -> Option<&Value> {
             || ["rev", "revision", "n", "count"].contains(&&*plain(&name))
             || plain(&name).starts_with("expect")
             || lexicon::is_incidental(&name)
+            || lexicon::is_request(&name)
             || lexicon::is_message(&name);
         !is_other && !matches!(value, Value::Bool(_))
     };

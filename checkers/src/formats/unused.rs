@@ -87,18 +87,25 @@ pub(super) struct Unused {
     pairs: Vec<([usize; 2], Clock)>,
 }
 
+/// Whether the last word of a name is a unit of time. Many words end with the letters of one.
+pub(super) fn has_unit(name: &str) -> bool {
+    matches!(&lexicon::words(name)[..], [_, .., last] if times::named(last).0.is_empty())
+}
+
 /// Whether the name of a field says that it describes the circumstances of a call.
 pub(super) fn is_incidental(name: &str) -> bool {
     let is_known = |role: Role| role.is_time() || matches!(role, Role::Process | Role::Node);
-    // Many words end with the letters of a unit.
-    let words = lexicon::words(name);
-    let has_unit = matches!(words.as_slice(), [_, .., last] if times::named(last).0.is_empty());
     // `served_by` names whoever has answered.
-    let is_agent = matches!(words.as_slice(), [_, .., last] if last == "by");
-    has_unit
+    let is_agent = matches!(&lexicon::words(name)[..], [_, .., last] if last == "by");
+    has_unit(name)
         || is_agent
         || lexicon::is_incidental(name)
         || Role::all().any(|role| is_known(role) && role.fits(name))
+}
+
+/// Whether a member of an answer describes the circumstances of its call, or repeats the request.
+pub(super) fn is_remark(name: &str) -> bool {
+    is_incidental(name) || lexicon::is_request(name)
 }
 
 /// Whether a field that holds only null, false or 0 could be a result. Its values cannot tell, so
@@ -136,7 +143,7 @@ impl Unused {
         let is_error = path.split('.').any(|part| Role::Error.fits(part));
         self.fields.push(Field {
             path: path.to_owned(),
-            is_incidental: is_incidental(name),
+            is_incidental: is_remark(name),
             requests: Requests::named(name, is_incidental(name)),
             answers: Answers::new(is_error),
             clock: Clock::named(name),

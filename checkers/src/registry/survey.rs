@@ -21,6 +21,7 @@ use super::{errors, replaced, unjudged, words};
 use crate::check::keys;
 use crate::formats::Map;
 use crate::formats::hints::may_tell_outcome;
+use crate::formats::ids::Ids;
 use crate::formats::lexicon::Usage;
 use crate::formats::map::result_of;
 use crate::formats::unused::names_key;
@@ -66,7 +67,8 @@ impl Default for Survey {
 #[inline(always)]
 fn kind_of(value: &Value) -> u64 {
     match value {
-        Value::Nil | Value::Int(_) => u64::from(!value.is_nil()),
+        Value::Nil => 0,
+        Value::Int(number) => 1 + 13 * u64::from(*number <= 0) + u64::from(*number < 0),
         Value::List(items) => 8 + items.len().min(3) as u64,
         _ => rarer_kind_of(value),
     }
@@ -80,6 +82,7 @@ fn rarer_kind_of(value: &Value) -> u64 {
         Value::Str(_) => 4,
         Value::Keyword(_) | Value::Symbol(_) => 5,
         Value::Set(_) => 6,
+        Value::Map(members) if members.is_empty() => 13,
         Value::Map(_) => 7,
         _ => 12,
     }
@@ -225,7 +228,8 @@ impl Survey {
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
     /// their transactions are objects, only one event of a call has its key, false may have been
-    /// left out of their answers, their results may be wrapped in objects, or their nodes are keys.
+    /// left out of their answers, null may be a refusal, their results may be wrapped in objects,
+    /// or their nodes are keys.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;
@@ -236,6 +240,7 @@ impl Survey {
         let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
         self.lacks_arguments()
             || may_omit_false(&calls)
+            || may_refuse_among_ids(&calls)
             || may_wrap_results(&calls)
             || calls
                 .iter()
@@ -273,7 +278,8 @@ impl Survey {
             ..(*op).clone()
         };
         let calls = Vec::from_iter(calls.iter().map(unpaired));
-        may_wrap_results(&Vec::from_iter(&calls)).then(Map::of_pairs)
+        let calls = Vec::from_iter(&calls);
+        (may_wrap_results(&calls) || may_refuse_among_ids(&calls)).then(Map::of_pairs)
     }
 
     /// Whether the events could be whole calls: none is an invocation, and with `ignored_times`
@@ -362,6 +368,21 @@ fn may_omit_false(calls: &[&Op]) -> bool {
     })
 }
 
+/// Whether some updates answer null or a code, and others a number that no client has sent.
+fn may_refuse_among_ids(calls: &[&Op]) -> bool {
+    let of_kind = |kind| calls.iter().filter(move |op| op.kind == kind);
+    let sent = of_kind(OpType::Invoke).filter_map(|op| clues::payload(&op.value).as_int());
+    let sent = FxHashSet::from_iter(sent);
+    let mut ids = Ids::default();
+    for op in of_kind(OpType::Ok) {
+        // A late event is sampled without its invocation, which it may only repeat.
+        let is_late = op.process.client().is_some_and(i64::is_negative);
+        let is_data = |number: i64| sent.contains(&number) || is_late && number > 0;
+        ids.see(&op.f, &op.value, || op.value.as_int().is_some_and(is_data));
+    }
+    of_kind(OpType::Invoke).next().is_some() && ids.has_suspects()
+}
+
 /// Whether answers may be wrapped: clients send only numbers and plain texts, or an answer has what
 /// one of them has sent as a member.
 fn may_wrap_results(calls: &[&Op]) -> bool {
@@ -395,10 +416,12 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
         || may_wrap_outcomes(calls)
 }
 
-/// Whether a write answers an object with a member that no write has sent.
+/// Whether a write or a swap answers an object with a member that none has sent.
 fn answers_unsent_member(calls: &[&Op]) -> bool {
     let names = |kind| {
-        let is_write = move |op: &&&Op| op.kind == kind && Usage::of(&op.f) == Some(Usage::Writes);
+        let is_write = move |op: &&&Op| {
+            op.kind == kind && matches!(Usage::of(&op.f), Some(Usage::Writes | Usage::Swaps))
+        };
         let objects = calls
             .iter()
             .filter(is_write)

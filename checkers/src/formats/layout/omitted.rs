@@ -10,7 +10,7 @@ use super::guesses::Guesses;
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
-use crate::formats::map::{Map, Rival, result_of};
+use crate::formats::map::{ANY, Map, Rival, result_of};
 use crate::history::Value;
 
 /// The functions that return a value and change the store, so that their failure matters.
@@ -412,7 +412,11 @@ impl File<'_> {
         };
         let having = |truth| {
             let flags = fields(&[Role::Status, Role::Found, Role::Applied, Role::Result]);
-            flags.filter(move |at| self.table.columns[**at].words.contains(&Value::Bool(truth)))
+            flags.filter(move |at| {
+                let column = &self.table.columns[**at];
+                column.words.contains(&Value::Bool(truth))
+                    && self.table.map.meaning(&column.path, ANY).is_none()
+            })
         };
         let has_status = |call: &usize| {
             self.type_decides(call)

@@ -14,6 +14,7 @@ use super::omitted::{self, Said};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
+use super::voids::plain_answer;
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{ANY, CREATED, Map, Rival, result_of, word_of};
@@ -188,6 +189,7 @@ impl Clues<'_> {
             };
             worst = worst.max(meaning.unwrap_or(Meaning::Ok));
         }
+        worst = worst.max(self.of_number(call).unwrap_or(Meaning::Ok));
         let is_troubled = has_error || worst > Meaning::No;
         for column in roles.all(Role::Status) {
             worst = worst.max(self.status(call, (row, *column), is_troubled)?);
@@ -213,6 +215,17 @@ impl Clues<'_> {
             other => other,
         };
         Ok((outcome, said))
+    }
+
+    /// What an entry such as `put:0=fail` says about the call.
+    fn of_number(&self, call: &Call) -> Option<Meaning> {
+        let (map, f) = (
+            &self.table.map,
+            self.functions[call.f as usize].name_in_map(),
+        );
+        let fields = (!map.words.is_empty()).then_some((self.table, self.roles))?;
+        let number = plain_answer(fields, call)?.as_int()?;
+        Meaning::from_name(map.meaning(f, &number.to_string())?)
     }
 
     /// A record whose times are damaged is refused later.
@@ -268,7 +281,9 @@ impl Clues<'_> {
         is_troubled: bool,
     ) -> Settled<Meaning> {
         let column = &self.table.columns[at];
-        if let Some(said) = self.said(at, "") {
+        let f = self.functions[call.f as usize].name_in_map();
+        let own = self.table.map.without_status(f, &column.path);
+        if let Some(said) = own.or_else(|| self.said(at, "")) {
             return Ok(said);
         }
         let tells_success = lexicon::flag(&column.name).is_none()

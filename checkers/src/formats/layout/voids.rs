@@ -1,13 +1,54 @@
 //! Tells the results that say nothing from those that may be a refusal. The registry finds out what
 //! the latter mean, as it does for events that are read one by one.
 
-use super::calls::Call;
+use std::cell::LazyCell;
+
+use super::calls::{Call, Calls};
 use super::data::Data;
-use super::table::Col;
+use super::roles::Roles;
+use super::table::{Col, Table};
+use super::wrapped;
+use crate::formats::ids::Ids;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
-use crate::formats::map::{result_of, word_of};
+use crate::formats::map::{Rival, result_of, word_of};
 use crate::formats::unused::{is_incidental, is_words};
 use crate::history::Value;
+
+/// The answer of a call, unless it has none or that is an object with fields.
+pub(super) fn plain_answer<'t>(
+    (table, roles): (&'t Table, &Roles),
+    call: &Call,
+) -> Option<&'t Value> {
+    let row = call.answered()?;
+    let has = |role| table.cells(row).any(|(at, _)| roles.of(at) == Some(role));
+    let role = if roles.are_events && !has(Role::Result) { Role::Value } else { Role::Result };
+    let is_part = |(at, _): (Col, &Value)| {
+        let mut around = table.lineage(at).skip(1);
+        around.any(|above| roles.of(above) == Some(role))
+    };
+    let may_be_keyed = role == Role::Value && !roles.has(Role::Key);
+    let answer = (roles.cell(table, row, role)).map(|answer| result_of(answer, may_be_keyed));
+    answer.or_else(|| (!table.cells(row).any(is_part)).then_some(&Value::Nil))
+}
+
+/// The readings in which null or a code is a refusal, where other updates answer numbers.
+pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
+    let written = LazyCell::new(|| wrapped::written(data, calls));
+    let mut ids = Ids::default();
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let f = data.functions[call.f as usize].name_in_map();
+        let is_total = |answer: &&Value| answer.is_nil() && data.table.map.omits_zero(Role::Result);
+        let answer = plain_answer((data.table, data.roles), call);
+        if let Some(answer) = answer.filter(|answer| !is_total(answer)) {
+            ids.see(f, answer, || {
+                data.argument(call)
+                    .is_ok_and(|own| result_of(&own, true) == answer)
+                    || !data.table.map.is_void(f) && written.contains(&answer.identity())
+            });
+        }
+    }
+    ids.rivals(&data.table.map)
+}
 
 impl Data<'_> {
     /// Whether a result says nothing beyond the outcome.

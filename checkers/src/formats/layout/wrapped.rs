@@ -12,7 +12,7 @@ use super::parts::{self, ITEMS_MAX, Part, unwrapping};
 use super::table::{Col, Row, opened};
 use crate::formats::hints::role_in_outcome;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
-use crate::formats::map::{Map, Rival};
+use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::unused;
 use crate::history::Value;
 
@@ -31,9 +31,12 @@ pub(super) fn stores_plain_values(data: &Data, calls: &Calls) -> bool {
 }
 
 impl Data<'_> {
+    pub fn role_of(&self, path: &str) -> Option<Role> {
+        self.roles.of(self.table.find(path)?)
+    }
+
     pub fn has_role(&self, path: &str) -> bool {
-        let column = self.table.find(path);
-        column.is_some_and(|at| self.roles.of(at).is_some())
+        self.role_of(path).is_some()
     }
 
     /// The fields that may hold the answer of a call.
@@ -112,7 +115,7 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
                 Usage::Reads if let Some(rival) = of_error(data, row, column, &written) => {
                     vec![rival]
                 }
-                Usage::Reads if stores_plain_values => of_read(data, row, column),
+                Usage::Reads if stores_plain_values => of_read(data, row, column, &written),
                 Usage::Reads => Vec::from_iter(of_document(data, row, column, &written)),
                 Usage::Other if !data.answers_state(call) => Vec::new(),
                 _ if functions[call.f as usize].name == "txn" => Vec::new(),
@@ -185,7 +188,12 @@ fn of_document(data: &Data, row: Row, column: Col, written: &FxHashSet<String>) 
     })
 }
 
-fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
+fn of_read(
+    data: &Data,
+    row: Row,
+    column: Col,
+    written: &impl Deref<Target = FxHashSet<String>>,
+) -> Vec<Rival> {
     let role = data.roles.of(column).unwrap_or(Role::Result);
     let path = &data.table.columns[column].path;
     if data.table.map.fields.contains(&(role, path.clone())) {
@@ -216,7 +224,16 @@ fn of_read(data: &Data, row: Row, column: Col) -> Vec<Rival> {
             is_stricter: false,
         }
     };
-    parts.iter().map(rival).collect()
+    let has_appends = (data.functions.iter()).any(|function| function.name.contains("append"));
+    let is_data = |part: &&Part| {
+        let is_status = unused::is_words(&part.value)
+            && !has_appends
+            && !written.contains(&part.value.identity())
+            && !written.contains(&Value::str(&word_of(&part.value)).identity());
+        Role::Value.fits(part.name())
+            || !is_status && (parts.len() == 1 || !unused::is_incidental(part.name()))
+    };
+    parts.iter().filter(is_data).map(rival).collect()
 }
 
 /// The readings in which a part of an update's answer is its total, its flag, or how it ended.
@@ -240,7 +257,7 @@ fn of_update(data: &Data, call: &Call, parts: &[Part], members: &Members) -> Vec
             Some(Role::Applied) if usage == Usage::Writes && !Role::Applied.fits(part.name()) => {
                 continue;
             }
-            Some(role) if !is_answered && !unused::is_incidental(part.name()) => Rival {
+            Some(role) if !is_answered && !unused::is_remark(part.name()) => Rival {
                 question: format!("whether `{path}` is the result of `{f}`"),
                 this: Map::of_void(f),
                 other: unwrapping(role, part, parts),

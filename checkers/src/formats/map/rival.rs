@@ -25,6 +25,18 @@ impl Map {
         }
         map
     }
+
+    /// The entry for the calls of `f` that lack a status.
+    pub(in crate::formats) fn of_missing_status(f: &str, path: &str, outcome: Meaning) -> Map {
+        Map::of_word(&format!("{f}/{path}"), "", outcome.name())
+    }
+
+    /// The outcome that such an entry gives.
+    pub(in crate::formats) fn without_status(&self, f: &str, path: &str) -> Option<Meaning> {
+        let has_scopes = self.words.iter().any(|entry| entry.field.contains('/'));
+        let said = has_scopes.then(|| self.meaning(&format!("{f}/{path}"), ""))??;
+        Meaning::from_name(said)
+    }
 }
 
 impl Rival {
@@ -60,6 +72,16 @@ impl Rival {
             question: format!("what it means that a `{f}` answers false"),
             this: Map::of_word(f, FALSE, this.name()),
             other: Map::of_word(f, FALSE, other.name()),
+            is_stricter: true,
+        }
+    }
+
+    /// The reading in which the two values of a member have each other's meanings.
+    pub(in crate::formats) fn of_opposite(path: &str, f: &str, [this, other]: [Map; 2]) -> Rival {
+        Rival {
+            question: format!("which value of `{path}` means that a `{f}` found nothing"),
+            this,
+            other,
             is_stricter: true,
         }
     }

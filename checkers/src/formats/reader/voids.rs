@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
-use crate::formats::hints::may_tell_outcome;
+use crate::formats::ids::Ids;
 use crate::formats::lexicon::{Usage, is_more_than_flag};
 use crate::formats::map::{Map, result_in};
 use crate::formats::unused::is_words;
@@ -18,6 +18,8 @@ pub(super) struct Voids {
     arguments: FxHashMap<Process, Value>,
     /// The functions that have results other than flags. Their false is a refusal.
     with_results: BTreeSet<Cow<'static, str>>,
+    /// The numbers and nulls that were dropped. Only the reader of layouts can ask about them.
+    pub ids: Ids,
 }
 
 fn is_void_update(op: &Op, map: &Map) -> bool {
@@ -38,9 +40,10 @@ impl Voids {
 
     fn tells_outcome(&self, op: &Op) -> bool {
         match result_in(op) {
-            Value::Bool(_) | Value::Map(_) if Usage::of(&op.f) == Some(Usage::Writes) => true,
+            Value::Map(_) => true,
+            Value::Bool(_) if Usage::of(&op.f) == Some(Usage::Writes) => true,
             Value::Bool(false) => self.with_results.contains(&*op.f),
-            result => is_words(result) || may_tell_outcome(result),
+            result => is_words(result),
         }
     }
 
@@ -57,6 +60,7 @@ impl Voids {
             && op.kind == OpType::Ok
             && !self.tells_outcome(op)
         {
+            self.ids.see(&op.f, result_in(op), || op.value == argument);
             op.value = argument;
         }
     }

@@ -1,21 +1,19 @@
 //! The readings that the values of one member suggest.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
 
 use rustc_hash::FxHashSet;
 
-use super::neighbors::Update;
+use super::neighbors::Success;
 use crate::formats::layout::functions::Function;
 use crate::formats::layout::parts;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
-use crate::formats::map::{ANY, CREATED, Map, Rival, word_of};
-use crate::formats::unused::{self, is_incidental, is_words};
+use crate::formats::map::{CREATED, Map, Rival, word_of};
+use crate::formats::unused::{self, is_remark};
 use crate::history::Value;
 
 /// A member with more different values does not say how a call ended.
-const WORDS_MAX: usize = 4;
-/// The writes with some word are no refusals if reads have returned at least this many of them.
-const SEEN_MIN: usize = 3;
+pub(super) const WORDS_MAX: usize = 4;
 
 /// One member of the answers of one function.
 pub(super) struct Member<'a> {
@@ -24,11 +22,11 @@ pub(super) struct Member<'a> {
     pub function: &'a Function,
     pub path: &'a str,
     /// Each success of the function, with the member's value. That is nil if it is missing.
-    answers: Vec<(&'a Update, &'a Value)>,
+    pub answers: Vec<(&'a Success, &'a Value)>,
     is_ever_missing: bool,
 }
 
-fn is_null(value: &Value) -> bool {
+pub(super) fn is_null(value: &Value) -> bool {
     value.is_nil() || value.as_name() == Some("")
 }
 
@@ -40,7 +38,7 @@ impl<'a> Member<'a> {
     pub fn new(
         (f, function): (u32, &'a Function),
         path: &'a str,
-        answers: impl Iterator<Item = (&'a Update, Option<&'a Value>)> + Clone,
+        answers: impl Iterator<Item = (&'a Success, Option<&'a Value>)> + Clone,
     ) -> Member<'a> {
         Member {
             f,
@@ -66,7 +64,7 @@ impl<'a> Member<'a> {
         self.name().starts_with(char::is_alphabetic)
     }
 
-    fn values(&self) -> impl Iterator<Item = &'a Value> {
+    pub fn values(&self) -> impl Iterator<Item = &'a Value> {
         self.answers.iter().map(|(_, value)| *value)
     }
 
@@ -82,7 +80,7 @@ impl<'a> Member<'a> {
     }
 
     /// Whether this holds for most of the answers in which the member is not null.
-    fn are_most(&self, is_so: impl Fn(&Update, &Value) -> bool) -> bool {
+    fn are_most(&self, is_so: impl Fn(&Success, &Value) -> bool) -> bool {
         let filled = self.answers.iter().filter(|(_, value)| !is_null(value));
         let those = filled
             .clone()
@@ -92,7 +90,7 @@ impl<'a> Member<'a> {
 
     /// Whether it is the key or the argument of each call.
     pub fn only_repeats(&self) -> bool {
-        let repeats = |part: fn(&Update) -> &Value| {
+        let repeats = |part: fn(&Success) -> &Value| {
             (self.answers.iter()).all(|(update, value)| !value.is_nil() && part(update) == *value)
         };
         repeats(|update| &update.key) || repeats(|update| &update.argument)
@@ -109,7 +107,7 @@ impl<'a> Member<'a> {
 
     /// In how many answers the member has this value just if the call found nothing.
     pub fn fit(&self, of_nothing: &Value) -> usize {
-        let agrees = |(update, value): &&(&Update, &Value)| {
+        let agrees = |(update, value): &&(&Success, &Value)| {
             let said = if value.is_nil() { &Value::Bool(false) } else { *value };
             (said == of_nothing) == update.has_found_nothing
         };
@@ -125,6 +123,11 @@ impl<'a> Member<'a> {
                 && Meaning::of(name) != Some(Meaning::Ok)
     }
 
+    /// Whether it is mostly what the last update has left in the key.
+    pub fn follows_writes(&self) -> bool {
+        self.are_most(|update, value| update.replaced.as_ref() == Some(value))
+    }
+
     pub fn as_previous_value(&self, written: &FxHashSet<String>) -> Option<Rival> {
         let f = &self.function.name;
         let are_flags = self.values().all(|value| is_null(value) || is_flag(value));
@@ -135,46 +138,65 @@ impl<'a> Member<'a> {
             !may_be_count && self.are_most(|_, value| written.contains(&value.identity()))
         } else {
             // Without any null, numbers may be written values by chance.
-            !are_flags && self.are_most(|update, value| update.replaced.as_ref() == Some(value))
+            !are_flags && self.follows_writes()
         };
         let replaces = self.function.usage == Usage::Writes || self.function.removes();
-        (replaces && is_possible && !is_incidental(self.name())).then(|| Rival {
+        (replaces && is_possible && !is_remark(self.name())).then(|| Rival {
             this: Map::of_void(f),
             ..Rival::of_previous_value(self.path, f)
         })
     }
 
-    /// The value by which a write's flag may say that its key is new. That is false for `existed`
-    /// and true for `created`, so it is the one that fits more calls.
-    pub fn flag_of_new_key(&self) -> Option<Value> {
-        let name = self.name();
+    /// The value by which the flag says that a key is new, if its name tells.
+    fn named_flag_of_new_key(&self) -> Option<bool> {
+        match &*lexicon::plain(self.name()) {
+            CREATED => Some(true),
+            name => (name == "existed" || Role::Found.fits(name)).then_some(false),
+        }
+    }
+
+    /// The values by which a write's flag may say that its key is new, and that it is not. Unless
+    /// the name tells which is which, they are in the order that fits more calls.
+    pub fn flags_of_presence(&self) -> Option<[Value; 2]> {
+        let (name, named) = (self.name(), self.named_flag_of_new_key());
         let may_tell = self.function.usage == Usage::Writes
-            && !is_incidental(name)
+            && !is_remark(name)
             && lexicon::flag(name).is_none();
-        let values = match self.few_values().filter(|_| may_tell)?[..] {
+        let mut values = match self.few_values().filter(|_| may_tell)?[..] {
             [Value::Bool(is_set)]
                 if self.may_be_constant_result() || *is_set && self.is_ever_missing =>
             {
                 [false, true].map(Value::Bool)
             }
+            // A constant 1 is usually the number of rows that a write has changed.
+            [Value::Int(bit @ 0..=1)]
+                if named.is_some() || *bit == 0 && self.may_be_constant_result() =>
+            {
+                [0, 1].map(Value::Int)
+            }
             [one, other] if is_flag(one) && is_flag(other) => [one.clone(), other.clone()],
             _ => return None,
         };
-        let is_named =
-            |value: &Value| Role::Found.fits(name) && lexicon::truth(value) == Some(false);
-        values
-            .into_iter()
-            .max_by_key(|value| (is_named(value), self.fit(value)))
+        values.sort_by_key(|value| Reverse((lexicon::truth(value) == named, self.fit(value))));
+        Some(values)
     }
 
-    pub fn as_presence(&self, of_new_key: &Value) -> Rival {
+    /// The reading in which the flag says whether the key existed. A store that always gets that
+    /// backwards looks like one whose flag means the opposite, so there may be a second reading.
+    pub fn as_presence(&self, [of_new_key, of_old_key]: &[Value; 2]) -> Vec<Rival> {
         let (f, path) = (&self.function.name, self.path);
-        Rival {
+        let reading = |value: &Value| Map::of_successes_but(path, &word_of(value), CREATED);
+        let mut rivals = vec![Rival {
             question: format!("whether `{path}` says that the key of a `{f}` existed"),
             this: Map::of_void(f),
-            other: Map::of_successes_but(path, &word_of(of_new_key), CREATED),
+            other: reading(of_new_key),
             is_stricter: true,
+        }];
+        if self.named_flag_of_new_key().is_none() {
+            let maps = [of_new_key, of_old_key].map(reading);
+            rivals.push(Rival::of_opposite(path, f, maps));
         }
+        rivals
     }
 
     /// The reading in which every addition says that it has changed nothing.
@@ -191,78 +213,5 @@ impl<'a> Member<'a> {
             other,
             is_stricter: true,
         })
-    }
-
-    /// The word by which a map names each answer. Numbers, IDs and nodes all count as one word.
-    fn words(&self) -> Vec<String> {
-        // A node may have any name, or the number 0.
-        let may_be_node = is_incidental(self.name());
-        let is_named = |value: &Value| match value {
-            Value::Bool(_) | Value::Int(..0) => true,
-            _ => is_null(value) || !may_be_node && (*value == Value::Int(0) || is_words(value)),
-        };
-        let word = |value| if is_named(value) { word_of(value).into_owned() } else { ANY.into() };
-        self.values().map(word).collect()
-    }
-
-    /// Whether the calls with this word may have been refused. `answers` are those calls.
-    fn may_refuse(&self, word: &str, answers: &[(&Update, &Value)]) -> bool {
-        let name = self.name();
-        let is_worded = answers.iter().any(|(_, value)| is_words(value));
-        // The codes and flags of a status have their usual meanings.
-        let is_usual = Meaning::of(word).is_some() || Role::Status.fits(name) && !is_worded;
-        if word.is_empty() || is_usual {
-            return false;
-        }
-        if lexicon::is_trouble(name)
-            || lexicon::is_trouble(word)
-            || answers.iter().any(|(_, value)| unused::names_node(value))
-        {
-            return true;
-        }
-        let count = |was_seen: bool| {
-            let is_so = |(update, _): &&(&Update, &Value)| update.was_seen == Some(was_seen);
-            answers.iter().filter(is_so).count()
-        };
-        match self.function.usage {
-            Usage::Writes | Usage::Other => count(true) < SEEN_MIN.max(2 * count(false)),
-            _ if !self.is_named() => false,
-            // False already has a reading, in which the flag says that the call took place.
-            Usage::Swaps | Usage::Tries => match answers.first() {
-                Some((_, Value::Bool(is_set))) => *is_set && !Role::Applied.fits(name),
-                _ => is_worded,
-            },
-            _ => false,
-        }
-    }
-
-    /// The readings in which the calls with one of the member's words were refused.
-    pub fn as_refusals(&self) -> Vec<Rival> {
-        let (words, name) = (self.words(), self.name());
-        let distinct = BTreeSet::from_iter(&words);
-        let is_harmless = is_incidental(name) && !lexicon::is_trouble(name);
-        if Role::Error.fits(name) || is_harmless || !(2..=WORDS_MAX).contains(&distinct.len()) {
-            return Vec::new();
-        }
-        let may_refuse = |word: &&String| {
-            let answers = self.answers.iter().zip(&words);
-            let own = answers.filter_map(|(answer, own)| (own == *word).then_some(*answer));
-            self.may_refuse(word, &Vec::from_iter(own))
-        };
-        let rival = |word: &String| {
-            let mut other = Map::of_successes_but(self.path, word, Meaning::Info.name());
-            let is_spared = |own: &&&String| word == ANY && **own != word && !own.is_empty();
-            for success in distinct.iter().filter(is_spared) {
-                other.add(&Map::of_word(self.path, success, Meaning::Ok.name()));
-            }
-            Rival {
-                question: format!("whether `{}` says that an operation was refused", self.path),
-                this: Map::of_field(Role::Ignore, self.path),
-                other,
-                is_stricter: false,
-            }
-        };
-        let refusing = distinct.iter().copied().filter(may_refuse);
-        refusing.map(rival).collect()
     }
 }

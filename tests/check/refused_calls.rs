@@ -1,0 +1,236 @@
+//! A store may refuse a call inside an answer that the history records as a success. Whatever the
+//! function and the form of that answer, this accuses no correct store, and excuses no broken one.
+
+use faultbench_checkers::check::report::Validity;
+use serde_json::{Value, json};
+
+use super::expect;
+use super::layouts::analysed;
+use super::voids::{Call, forms};
+
+/// The answers of a success and of a refusal, given the number of the call.
+type Answers = fn(i64) -> [Value; 2];
+
+const ANSWERS: [Answers; 15] = [
+    |_| [false, true].map(|flag| json!({ "redirect": flag })),
+    |_| [true, false].map(|flag| json!({ "accepted": flag })),
+    |_| [true, false].map(|flag| json!({ "applied": flag })),
+    |_| [1, 0].map(|bit| json!({ "stored": bit })),
+    |_| [0, 7].map(|code| json!({ "rv": code })),
+    |_| ["done", "later"].map(|word| json!({ "r": word })),
+    |_| [json!({}), json!({ "redirect": true })],
+    |call| {
+        [
+            json!({}),
+            json!({ "why": format!("no lease in round {call}") }),
+        ]
+    },
+    |call| [json!({ "index": 900 + call }), json!({})],
+    |call| [json!({ "index": 900 + call }), json!({ "leader": "n2" })],
+    |call| [json!({ "index": 900 + call }), Value::Null],
+    |call| [900 + call, -1].map(|number| json!({ "seq": number, "term": 2 })),
+    |call| [json!(900 + call), Value::Null],
+    |call| [json!(900 + call), json!(0)],
+    |call| [json!(900 + call), json!(-1)],
+];
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Subject {
+    Put,
+    Delete,
+    Swap,
+    Append,
+    Add,
+    Remove,
+}
+
+const SUBJECTS: [Subject; 6] = [
+    Subject::Put,
+    Subject::Delete,
+    Subject::Swap,
+    Subject::Append,
+    Subject::Add,
+    Subject::Remove,
+];
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Fate {
+    Done,
+    Refused,
+    Lost,
+}
+
+/// One call of the function for each fate, and a read after each.
+fn history(subject: Subject, answers: Answers, fates: &[Fate]) -> Vec<Call> {
+    let mut history = Vec::new();
+    let (read, mut state) = match subject {
+        Subject::Add | Subject::Remove => ("read", json!([])),
+        _ => ("get", json!("")),
+    };
+    let with = |set: &Value, element: i64| {
+        let elements = set.as_array().unwrap().iter().cloned();
+        Value::from_iter(elements.chain([json!(element)]))
+    };
+    for (number, fate) in (10..).zip(fates) {
+        if matches!(subject, Subject::Delete | Subject::Swap) {
+            state = json!(number);
+            history.push(("put", json!(number), json!(number)));
+        }
+        let (f, argument, after) = match subject {
+            Subject::Put => ("put", json!(number), json!(number)),
+            Subject::Delete => ("delete", Value::Null, Value::Null),
+            Subject::Swap => ("cas", json!([number, 100 + number]), json!(100 + number)),
+            Subject::Append => {
+                let part = format!("x{number};");
+                let text = format!("{}{part}", state.as_str().unwrap());
+                ("append", json!(part), json!(text))
+            }
+            Subject::Add => ("add", json!(number), with(&state, number)),
+            Subject::Remove => {
+                history.push(("add", json!(number), json!(number)));
+                let before = std::mem::take(&mut state);
+                state = with(&before, number);
+                ("remove", json!(number), before)
+            }
+        };
+        let [success, refusal] = answers(number);
+        history.push((
+            f,
+            argument,
+            if *fate == Fate::Refused { refusal } else { success },
+        ));
+        if *fate == Fate::Done {
+            state = after;
+        }
+        history.push((read, Value::Null, state.clone()));
+    }
+    history
+}
+
+/// The calls as events with the answer in a field of its own.
+fn with_results(history: &[Call]) -> String {
+    let mut text = String::new();
+    for (f, argument, answer) in history {
+        let mut event = json!({ "type": "invoke", "process": 0, "f": f, "value": argument });
+        text += &format!("{event}\n");
+        event["type"] = json!("ok");
+        event[if ["get", "read"].contains(f) { "value" } else { "result" }] = answer.clone();
+        text += &format!("{event}\n");
+    }
+    text
+}
+
+/// The verdict in each form of the history, if there is one. `void=` must make no difference.
+fn verdicts(subject: Subject, history: &[Call]) -> Vec<(Option<Validity>, String)> {
+    let [plain, keyed, whole] = forms(history);
+    let mut texts = vec![plain, whole, with_results(history)];
+    texts.extend((!matches!(subject, Subject::Add | Subject::Remove)).then_some(keyed));
+    let void = format!("void={}", history[history.len() - 2].0);
+    let mut verdicts = Vec::new();
+    for text in texts {
+        for map in ["", &void] {
+            let verdict = analysed(&text, None, map).map(|found| found.report.validity);
+            verdicts.push((verdict.ok(), format!("{map}\n{text}")));
+        }
+    }
+    verdicts
+}
+
+/// The verdict for a user who always takes the first map that a reason offers.
+fn advised(text: &str, map: &str) -> Option<Validity> {
+    match analysed(text, None, map) {
+        Ok(found) => Some(found.report.validity),
+        Err(reason) => {
+            let next = reason
+                .split("valid with --map '")
+                .nth(1)?
+                .split('\'')
+                .next()?;
+            (!map.contains(next)).then(|| advised(text, &format!("{map},{next}")))?
+        }
+    }
+}
+
+#[test]
+fn a_refusal_is_no_lost_update() {
+    for subject in SUBJECTS {
+        for answers in ANSWERS {
+            let correct = history(subject, answers, &[Fate::Done, Fate::Refused]);
+            for (verdict, text) in verdicts(subject, &correct) {
+                assert_ne!(verdict, Some(Validity::Invalid), "{text}");
+            }
+            let [text, ..] = forms(&correct);
+            assert_eq!(advised(&text, ""), Some(Validity::Valid), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_refusal_excuses_no_lost_update() {
+    let fates = [Fate::Refused, Fate::Done, Fate::Lost, Fate::Done];
+    for subject in SUBJECTS {
+        for answers in ANSWERS {
+            let found = verdicts(subject, &history(subject, answers, &fates));
+            for (verdict, text) in &found {
+                assert_ne!(*verdict, Some(Validity::Valid), "{text}");
+            }
+            assert_eq!(found[0].0, Some(Validity::Invalid), "{}", found[0].1);
+        }
+    }
+}
+
+#[test]
+fn a_flag_beside_visible_updates_excuses_no_lost_one() {
+    let answers: Answers = |call| [0; 2].map(|_| json!({ "batched": call % 2 == 0 }));
+    let fates = [&[Fate::Done; 8][..], &[Fate::Lost]].concat();
+    for subject in SUBJECTS {
+        let (verdict, text) = &verdicts(subject, &history(subject, answers, &fates))[0];
+        assert_eq!(*verdict, Some(Validity::Invalid), "{text}");
+    }
+}
+
+#[test]
+fn an_entry_for_one_function_leaves_the_others_alone() {
+    for (answers, map) in [
+        (
+            [json!({ "index": 3 }), json!({})],
+            "status=F.index,F.index:*=ok,F.index:=ok,put/F.index:=fail",
+        ),
+        ([json!(71), json!(0)], "void=put,put:0=fail"),
+    ] {
+        for (read, exit) in [(4, 0), (5, 1), (0, 1)] {
+            let puts = [4, 5].into_iter().zip(answers.clone());
+            let puts = puts.map(|(value, answer)| ("put", json!(value), answer));
+            let history = Vec::from_iter(puts.chain([("get", Value::Null, json!(read))]));
+            let [plain, _, whole] = forms(&history);
+            for (text, field) in [(plain, "value"), (whole, "result")] {
+                let map = map.replace('F', field);
+                expect(&["--map", &map], &text, exit, "");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_read_without_data_may_have_been_refused() {
+    for answers in &ANSWERS[..12] {
+        let [mut success, refusal] = answers(1);
+        let history = |success: &Value| {
+            let get = |answer: &Value| ("get", Value::Null, answer.clone());
+            let put = |value: i64| ("put", json!(value), json!(value));
+            [put(4), put(5), get(success), get(&refusal), get(success)]
+        };
+        for (read, is_stale) in [(5, false), (4, true)] {
+            success["value"] = json!(read);
+            let [plain, _, whole] = forms(&history(&success));
+            for text in [plain, whole] {
+                let verdict = analysed(&text, None, "").map(|found| found.report.validity);
+                assert_eq!(
+                    verdict.ok(),
+                    is_stale.then_some(Validity::Invalid),
+                    "{text}"
+                );
+            }
+        }
+    }
+}
