@@ -399,7 +399,8 @@ pub fn analyse_watched(
 pub fn analyse_source(source: &Source, request: &Request) -> Result<Analysis, AnalysisError> {
     let start = Instant::now();
     let (reading, fed) = read(source, request)?;
-    let mut analysis = finish(reading, fed?, (source, request), (start, true))?;
+    let fed = fed.map_err(|error| doubts::with_advice(error, &reading, source, request))?;
+    let mut analysis = finish(reading, fed, (source, request), (start, true))?;
     if analysis.report.validity == Validity::Unknown {
         analysis.reading.advise(&mut analysis.report);
     } else if let Some(doubt) = doubts::find(&analysis, source, request, start) {

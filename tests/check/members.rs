@@ -441,3 +441,35 @@ fn a_request_id_beside_a_status_leaves_a_delete_judged() {
         }
     }
 }
+
+#[test]
+fn a_previous_value_is_judged_beside_wrapped_reads() {
+    for (last, exit) in [(5, 0), (4, 2)] {
+        let put =
+            |value: i64, before: Option<i64>| ("put", json!(value), json!({ "prev": before }));
+        let get = ("get", Value::Null, json!({ "value": 6 }));
+        let [text, _] = as_events(&[put(4, None), put(5, Some(4)), put(6, Some(last)), get]);
+        expect(&["--map", "value=value.value"], &text, exit, "");
+    }
+}
+
+#[test]
+fn a_stored_word_in_the_answer_of_a_swap_is_no_status() {
+    for (found, exit) in [("a", 0), ("y", 1)] {
+        let history = [
+            ("put", json!("y"), json!("OK")),
+            ("put", json!("a"), json!("OK")),
+            (
+                "cas",
+                json!(["a", "b"]),
+                json!({ "swapped": true, "prev": found }),
+            ),
+            (
+                "cas",
+                json!(["z", "c"]),
+                json!({ "swapped": false, "prev": "b" }),
+            ),
+        ];
+        expect(&["--map", "current=cas"], &forms(&history)[2], exit, "");
+    }
+}

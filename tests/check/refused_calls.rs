@@ -11,7 +11,7 @@ use super::voids::{Call, forms};
 /// The answers of a success and of a refusal, given the number of the call.
 type Answers = fn(i64) -> [Value; 2];
 
-const ANSWERS: [Answers; 15] = [
+const ANSWERS: [Answers; 18] = [
     |_| [false, true].map(|flag| json!({ "redirect": flag })),
     |_| [true, false].map(|flag| json!({ "accepted": flag })),
     |_| [true, false].map(|flag| json!({ "applied": flag })),
@@ -32,6 +32,9 @@ const ANSWERS: [Answers; 15] = [
     |call| [json!(900 + call), Value::Null],
     |call| [json!(900 + call), json!(0)],
     |call| [json!(900 + call), json!(-1)],
+    |_| [json!(true), Value::Null],
+    |_| [json!("OK"), Value::Null],
+    |_| [json!(1), json!(-1)],
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -233,4 +236,68 @@ fn a_read_without_data_may_have_been_refused() {
             }
         }
     }
+}
+
+#[test]
+fn a_read_may_be_refused_with_a_message_or_as_writes_are() {
+    for [success, refusal] in [
+        [json!("OK"), json!("MOVED 0 10.0.0.1:6379")],
+        [json!("OK"), json!("CLUSTERDOWN")],
+        [json!(true), json!(false)],
+        [json!(71), json!(-1)],
+    ] {
+        let map = if success.is_boolean() { "" } else { "void=put" };
+        for (read, is_broken) in [("b", false), ("a", true)] {
+            let history = [
+                ("put", json!("a"), success.clone()),
+                ("put", json!("b"), success.clone()),
+                ("put", json!("c"), refusal.clone()),
+                ("get", Value::Null, refusal.clone()),
+                ("get", Value::Null, json!(read)),
+            ];
+            for text in forms(&history) {
+                let verdict = analysed(&text, None, map).map(|found| found.report.validity);
+                assert_eq!(verdict == Ok(Validity::Invalid), is_broken, "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_flag_that_stands_beside_data_is_no_refusal() {
+    let put = |value: i64| ("put", json!(value), json!({ "wrong_leader": false }));
+    let get = |value: i64| {
+        (
+            "get",
+            Value::Null,
+            json!({ "wrong_leader": false, "value": value }),
+        )
+    };
+    let refused = ("put", json!(6), json!({ "wrong_leader": true }));
+    let [.., text] = forms(&[put(4), put(5), refused, get(4)]);
+    expect(&[], &text, 1, "Stale read");
+}
+
+#[test]
+fn a_redirected_swap_has_compared_nothing() {
+    for (code, exit) in [(307, 0), (412, 1)] {
+        let history = [
+            ("put", json!(4), json!({ "status": 200 })),
+            ("cas", json!([4, 5]), json!({ "status": code })),
+            ("get", Value::Null, json!({ "status": 200, "value": 4 })),
+        ];
+        let options = ["--map", "result.status:307=fail", "--failed-cas-informs"];
+        expect(&options, &forms(&history)[2], exit, "");
+    }
+}
+
+#[test]
+fn a_read_that_finds_nothing_may_be_wrapped() {
+    let history = [
+        ("put", json!(4), json!({ "Ok": null })),
+        ("delete", Value::Null, json!({ "Ok": true })),
+        ("get", Value::Null, json!({ "Ok": null })),
+    ];
+    let [text, ..] = forms(&history);
+    assert_eq!(advised(&text, ""), Some(Validity::Valid));
 }

@@ -458,3 +458,37 @@ fn the_first_append_has_no_previous_value() {
         expect(&[], &with_all_fields(json!({}), &calls), exit, "");
     }
 }
+
+#[test]
+fn a_set_is_judged_alike_under_each_name_of_its_read() {
+    for read in ["read", "members", "get"] {
+        for (is_new, exit) in [(true, 0), (false, 1)] {
+            let history = [
+                ("add", json!(1), json!(true)),
+                ("add", json!(2), json!(is_new)),
+                (read, Value::Null, json!([1, 2])),
+            ];
+            super::expect(&[], &super::voids::forms(&history)[2], exit, "");
+        }
+    }
+}
+
+#[test]
+fn a_request_id_is_no_result_of_reads_that_find_nothing() {
+    let history = super::calls(&[
+        r#""op":"put","key":"x","value":"v0","result":"OK","rid":"c2-0""#,
+        r#""op":"get","key":"y","result":null,"rid":"c1-1""#,
+    ]);
+    super::expect(&[], &history, 0, "valid");
+}
+
+#[test]
+fn an_error_about_a_wrapped_total_offers_the_map() {
+    let history = super::events(&[(0, "add", "2", "2"), (0, "read", "null", r#"{"value":2}"#)]);
+    super::expect(
+        &["--model", "counter"],
+        &history,
+        254,
+        "fit with --map 'value=value.value'",
+    );
+}

@@ -13,6 +13,7 @@ use super::lexicon::{Meaning, Role, Usage, count};
 use super::names::may_be_client;
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
+pub(crate) use rival::IF_NO_EFFECT;
 pub use rival::Rival;
 
 /// The word in the entries `FUNCTION:false=MEANING`.

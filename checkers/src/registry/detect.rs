@@ -456,6 +456,7 @@ fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
     let said = with_renamed_functions(seen, &functions);
     let model = match kind.name {
         "mutex" => which_lock(&Sample::of(&said)).model,
+        name @ ("set" | "counter") => which_set(&Sample::of(&said)).unwrap_or(name),
         name => name,
     };
     let descriptions: Vec<String> = functions
@@ -471,6 +472,13 @@ fn by_aliases(seen: &Sample<'_>) -> Option<Detected> {
         functions,
         ..Detected::of(model)
     })
+}
+
+/// The model that the usual names of the functions would get, if it is one of sets.
+fn which_set(seen: &Sample<'_>) -> Option<&'static str> {
+    let reads_sets = seen.returned("read").any(|read| read.as_items().is_some());
+    let model = by_values(seen).filter(|_| reads_sets)?.model;
+    model.ends_with("set").then_some(model)
 }
 
 fn with_renamed_functions(seen: &Sample<'_>, functions: &[(String, MappedFunction)]) -> Vec<Op> {

@@ -6,6 +6,7 @@
 //! in the rare case that the rest says otherwise.
 
 use std::borrow::Cow;
+use std::cell::LazyCell;
 use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashSet};
@@ -20,8 +21,8 @@ use super::understand::{Asked, Understood, understand};
 use super::{errors, replaced, unjudged, words};
 use crate::check::keys;
 use crate::formats::Map;
+use crate::formats::codes::Codes;
 use crate::formats::hints::may_tell_outcome;
-use crate::formats::ids::Ids;
 use crate::formats::lexicon::Usage;
 use crate::formats::map::result_of;
 use crate::formats::unused::names_key;
@@ -240,7 +241,7 @@ impl Survey {
         let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
         self.lacks_arguments()
             || may_omit_false(&calls)
-            || may_refuse_among_ids(&calls)
+            || may_refuse_with_codes(&calls)
             || may_wrap_results(&calls)
             || calls
                 .iter()
@@ -279,7 +280,7 @@ impl Survey {
         };
         let calls = Vec::from_iter(calls.iter().map(unpaired));
         let calls = Vec::from_iter(&calls);
-        (may_wrap_results(&calls) || may_refuse_among_ids(&calls)).then(Map::of_pairs)
+        (may_wrap_results(&calls) || may_refuse_with_codes(&calls)).then(Map::of_pairs)
     }
 
     /// Whether the events could be whole calls: none is an invocation, and with `ignored_times`
@@ -368,19 +369,20 @@ fn may_omit_false(calls: &[&Op]) -> bool {
     })
 }
 
-/// Whether some updates answer null or a code, and others a number that no client has sent.
-fn may_refuse_among_ids(calls: &[&Op]) -> bool {
+/// Whether some updates answer null or a code, and others something that no client has sent.
+fn may_refuse_with_codes(calls: &[&Op]) -> bool {
     let of_kind = |kind| calls.iter().filter(move |op| op.kind == kind);
-    let sent = of_kind(OpType::Invoke).filter_map(|op| clues::payload(&op.value).as_int());
-    let sent = FxHashSet::from_iter(sent);
-    let mut ids = Ids::default();
+    let sent = of_kind(OpType::Invoke).map(|op| clues::payload(&op.value).identity());
+    let sent = LazyCell::new(|| FxHashSet::from_iter(sent));
+    let mut codes = Codes::default();
     for op in of_kind(OpType::Ok) {
         // A late event is sampled without its invocation, which it may only repeat.
         let is_late = op.process.client().is_some_and(i64::is_negative);
-        let is_data = |number: i64| sent.contains(&number) || is_late && number > 0;
-        ids.see(&op.f, &op.value, || op.value.as_int().is_some_and(is_data));
+        codes.see(&op.f, &op.value, || {
+            is_late && op.value.as_int() > Some(0) || sent.contains(&op.value.identity())
+        });
     }
-    of_kind(OpType::Invoke).next().is_some() && ids.has_suspects()
+    of_kind(OpType::Invoke).next().is_some() && codes.has_suspects()
 }
 
 /// Whether answers may be wrapped: clients send only numbers and plain texts, or an answer has what

@@ -10,10 +10,12 @@ use std::time::Instant;
 use faultbench_checkers::check::report::Validity;
 use faultbench_checkers::registry::{Alternative, Choice};
 
-use super::{Analysis, Request, Source, finish, reading};
+use super::{Analysis, AnalysisError, Reading, Request, Source, finish, reading};
 
 /// The most readings of one file that are checked besides the first.
 const READINGS_MAX: usize = 64;
+/// The most readings that are tried for a file whose results do not fit the model.
+const ADVICE_MAX: usize = 8;
 
 /// The alternatives that together make another reading.
 type Path = Vec<Alternative>;
@@ -88,6 +90,30 @@ pub(super) fn find(
     let unchecked = format!("not checked, beyond the limit of {READINGS_MAX} other readings,");
     let unchecked = (readings.open.front()).map(|path| reason(path, is_valid, &unchecked));
     unchecked.or_else(|| analysis.reading.doubt.clone().filter(|_| is_valid))
+}
+
+/// Adds to an error about a result the option of a reading that has no such error, if there is one.
+pub(super) fn with_advice(
+    mut failure: AnalysisError,
+    first: &Reading,
+    source: &Source,
+    request: &Request,
+) -> AnalysisError {
+    let fits = |other: &&Alternative| {
+        let choices = first.choices.clone().with(&other.other);
+        reading::settle(source, request, choices)
+            .is_ok_and(|(reading, fed)| fed.is_ok() && !reading.choices.judges_every_result)
+    };
+    let others = first.understood.alternatives.iter();
+    let mut maps = others
+        .filter(|other| matches!(other.other, Choice::Map(_)))
+        .take(ADVICE_MAX);
+    if let AnalysisError::Op { error, .. } = &mut failure
+        && let Some(other) = maps.find(fits)
+    {
+        error.expected += &format!("; the results fit with {}", other.other);
+    }
+    failure
 }
 
 /// Names the open questions, and the options for both readings. `result` is that of the other one.

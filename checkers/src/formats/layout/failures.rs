@@ -31,14 +31,14 @@ pub(super) fn error_of<'t>(
     errors.find(|(_, error)| !lexicon::is_no_error(error))
 }
 
-/// A status or a result such as `NOT_LEADER`, which says that no value was compared.
+/// A status or a result such as `NOT_LEADER` or 307, which says that no value was compared.
 pub(super) fn other_cause<'t>((table, roles): (&'t Table, &Roles), row: Row) -> Option<&'t Value> {
-    let fields = [Role::Status, Role::Result].map(|role| roles.all(role));
-    let mut words = fields
-        .into_iter()
-        .flatten()
-        .filter_map(|at| table.cell(row, *at));
-    words.find(|word| ErrorText::of(word).names_surroundings())
+    let cells = |role| (roles.all(role).iter()).filter_map(move |at| table.cell(row, *at));
+    let is_about_server =
+        |code: &&Value| matches!(code, Value::Int(300..=399 | 408 | 421 | 429..=599));
+    let mut words = cells(Role::Status).chain(cells(Role::Result));
+    let word = words.find(|word| ErrorText::of(word).names_surroundings());
+    word.or_else(|| cells(Role::Status).find(is_about_server))
 }
 
 /// The readings in which a failure took effect, and in which an error had none.

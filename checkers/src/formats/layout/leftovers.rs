@@ -91,7 +91,8 @@ pub(super) fn settle(
     for (number, (at, column)) in left.iter().copied().enumerate() {
         let spread = &spreads[at];
         let is_everywhere = spread.is_everywhere(&totals);
-        let could_be_result = gaps.result && spread.answers_to_reads > 0;
+        let is_id = || is_everywhere && is_request_id(data, calls, at);
+        let could_be_result = gaps.result && spread.answers_to_reads > 0 && !is_id();
         let is_duration = is_duration((table, roles), calls, clock, at);
         let is_incidental = is_duration || is_incidental(table, roles, at);
         let is_constant = column.words.len() == 1 && is_everywhere;
@@ -110,8 +111,10 @@ pub(super) fn settle(
             let process = Map::of_field(Role::Process, &column.path);
             readings.extend(Reading::both_ways("the client", Role::Process, process));
         }
-        let may_hold_data =
-            (gaps.result || gaps.data) && !is_duration && may_hold_data(table, roles, (at, spread));
+        let may_hold_data = (gaps.result || gaps.data)
+            && !is_duration
+            && may_hold_data(table, roles, (at, spread))
+            && !is_id();
         let is_needed = could_be_old(table, roles, spread)
             || could_be_amount((table, roles), calls, at)
             || calls.have_overlapped && is_everywhere;
@@ -255,6 +258,17 @@ fn is_told_by_values(table: &Table, at: Col, is_everywhere: bool, readings: &[Re
 fn may_be_version(column: &Column) -> bool {
     let name = lexicon::plain(&column.name);
     ["rev", "revision"].contains(&&*name) || Role::Version.fits(&name)
+}
+
+/// Whether each call, and not only each read, has another text in the field that no client wrote.
+fn is_request_id(data: &Data, calls: &Calls, at: Col) -> bool {
+    let mut seen = wrapped::written(data, calls);
+    let has_new_text = |call: &Call| {
+        let text = call.rows().find_map(|row| data.table.cell(row, at));
+        text.is_some_and(|text| text.as_name().is_some() && seen.insert(text.identity()))
+    };
+    let is_update = |call: &Call| data.usage(call) != Usage::Reads;
+    calls.all.iter().any(is_update) && calls.all.iter().all(has_new_text)
 }
 
 /// Whether several records have the same number or text in the field.

@@ -53,7 +53,8 @@ impl Members {
                 found.other_than_flags.insert(member.place());
             }
             let is_void = data.table.map.is_void(&member.function.name);
-            if previous.is_none() || !member.follows_writes() {
+            let has_data = member.has_written_words(written);
+            if !has_data && (previous.is_none() || !member.follows_writes()) {
                 may_refuse.push(member);
             }
             if let Some(rival) = previous {
@@ -61,7 +62,7 @@ impl Members {
                 continue;
             }
             let is_open = !is_void && data.habits[member.f as usize].existed.is_none();
-            others.push(member);
+            others.extend((!has_data).then_some(member));
             if is_open && let Some(flags) = member.flags_of_presence() {
                 found.rivals.extend(member.as_presence(&flags));
                 let is_shared = |other: &&Member| {

@@ -189,7 +189,7 @@ impl Clues<'_> {
             };
             worst = worst.max(meaning.unwrap_or(Meaning::Ok));
         }
-        worst = worst.max(self.of_number(call).unwrap_or(Meaning::Ok));
+        worst = worst.max(self.of_code_in_answer(call).unwrap_or(Meaning::Ok));
         let is_troubled = has_error || worst > Meaning::No;
         for column in roles.all(Role::Status) {
             worst = worst.max(self.status(call, (row, *column), is_troubled)?);
@@ -218,14 +218,17 @@ impl Clues<'_> {
     }
 
     /// What an entry such as `put:0=fail` says about the call.
-    fn of_number(&self, call: &Call) -> Option<Meaning> {
+    fn of_code_in_answer(&self, call: &Call) -> Option<Meaning> {
         let (map, f) = (
             &self.table.map,
             self.functions[call.f as usize].name_in_map(),
         );
         let fields = (!map.words.is_empty()).then_some((self.table, self.roles))?;
-        let number = plain_answer(fields, call)?.as_int()?;
-        Meaning::from_name(map.meaning(f, &number.to_string())?)
+        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let is_code =
+            |answer: &&Value| answer.as_int().is_some() || reads && **answer == Value::Bool(false);
+        let code = plain_answer(fields, call).filter(is_code)?;
+        Meaning::from_name(map.meaning(f, &word_of(code))?)
     }
 
     /// A record whose times are damaged is refused later.

@@ -8,7 +8,7 @@ use super::data::Data;
 use super::roles::Roles;
 use super::table::{Col, Table};
 use super::wrapped;
-use crate::formats::ids::Ids;
+use crate::formats::codes::Codes;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Rival, result_of, word_of};
 use crate::formats::unused::{is_incidental, is_words};
@@ -31,23 +31,25 @@ pub(super) fn plain_answer<'t>(
     answer.or_else(|| (!table.cells(row).any(is_part)).then_some(&Value::Nil))
 }
 
-/// The readings in which null or a code is a refusal, where other updates answer numbers.
+/// The readings in which null or a code is a refusal, where other updates answer otherwise.
 pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     let written = LazyCell::new(|| wrapped::written(data, calls));
-    let mut ids = Ids::default();
+    let mut codes = Codes::default();
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let f = data.functions[call.f as usize].name_in_map();
         let is_total = |answer: &&Value| answer.is_nil() && data.table.map.omits_zero(Role::Result);
         let answer = plain_answer((data.table, data.roles), call);
         if let Some(answer) = answer.filter(|answer| !is_total(answer)) {
-            ids.see(f, answer, || {
-                data.argument(call)
-                    .is_ok_and(|own| result_of(&own, true) == answer)
-                    || !data.table.map.is_void(f) && written.contains(&answer.identity())
+            codes.see(f, answer, || {
+                let may_be_stored = !data.table.map.is_void(f)
+                    && (*answer != Value::Int(1) || data.habits[call.f as usize].answers_values);
+                let argument = data.argument(call).unwrap_or_default();
+                result_of(&argument, true) == answer
+                    || may_be_stored && written.contains(&answer.identity())
             });
         }
     }
-    ids.rivals(&data.table.map)
+    codes.rivals(&data.table.map)
 }
 
 impl Data<'_> {
@@ -111,6 +113,7 @@ impl Data<'_> {
         }
         if *answer == Value::Bool(false) {
             return matches!(function.usage, Usage::Swaps | Usage::Tries)
+                || function.usage == Usage::Writes && self.roles.of(column) == Some(Role::Value)
                 || self.habits[call.f as usize].has_other_than_flags
                 || self.table.map.if_false(&function.name).is_some();
         }

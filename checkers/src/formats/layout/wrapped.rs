@@ -77,6 +77,7 @@ impl Data<'_> {
         let mut results = self.roles.all(Role::Result).iter();
         let f = &self.functions[call.f as usize].name;
         results.any(|at| self.table.lineage(*at).any(is_wrapper))
+            && self.roles.cell(self.table, row, Role::Value).is_none()
             && (self.usage(call) == Usage::Reads
                 || lexicon::is_answering_write(f)
                 || !self.lacks(Some(row), &[Role::Result]))
@@ -199,7 +200,11 @@ fn of_read(
     if data.table.map.fields.contains(&(role, path.clone())) {
         return Vec::new();
     }
-    let parts = parts::of(data.table, row, column);
+    let mut parts = parts::of(data.table, row, column);
+    // An answer such as `{"Ok": null}` has found nothing.
+    if parts.is_empty() {
+        parts = parts::with_nulls(data.table, row, column);
+    }
     let rival = |part: &Part| {
         let mut other = unwrapping(role, part, &parts);
         // Go returns a value and whether it was found.

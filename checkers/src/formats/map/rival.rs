@@ -3,6 +3,10 @@
 use super::{ANY, FALSE, Map, Ties};
 use crate::formats::lexicon::{Meaning, Role};
 
+/// Ends a question whose other reading gives some calls an unknown outcome.
+pub(crate) const IF_NO_EFFECT: &str =
+    " (use `fail` in place of `info` if such a call had no effect)";
+
 /// Another plausible reading of a file, which could give another verdict.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Rival {

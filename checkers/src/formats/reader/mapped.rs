@@ -30,7 +30,7 @@ impl OpReader {
     /// Whether an event turned out not to be laid out as the first ones are. If so, open the file
     /// again with [`Map::whole`].
     pub fn needs_whole_file(&self) -> bool {
-        self.needs_whole_file || self.voids.ids.has_suspects()
+        self.needs_whole_file || self.voids.codes.has_suspects()
     }
 
     /// Whether a map can name the fields of this format.

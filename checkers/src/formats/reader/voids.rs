@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
-use crate::formats::ids::Ids;
+use crate::formats::codes::Codes;
 use crate::formats::lexicon::{Usage, is_more_than_flag};
 use crate::formats::map::{Map, result_in};
 use crate::formats::unused::is_words;
@@ -18,8 +18,8 @@ pub(super) struct Voids {
     arguments: FxHashMap<Process, Value>,
     /// The functions that have results other than flags. Their false is a refusal.
     with_results: BTreeSet<Cow<'static, str>>,
-    /// The numbers and nulls that were dropped. Only the reader of layouts can ask about them.
-    pub ids: Ids,
+    /// The codes and nulls among the results. Only the reader of layouts can ask about them.
+    pub codes: Codes,
 }
 
 fn is_void_update(op: &Op, map: &Map) -> bool {
@@ -56,11 +56,12 @@ impl Voids {
             self.arguments.insert(op.process.clone(), op.value.clone());
             return;
         }
-        if let Some(argument) = self.arguments.remove(&op.process)
-            && op.kind == OpType::Ok
-            && !self.tells_outcome(op)
-        {
-            self.ids.see(&op.f, result_in(op), || op.value == argument);
+        let argument = self.arguments.remove(&op.process);
+        let Some(argument) = argument.filter(|_| op.kind == OpType::Ok) else {
+            return;
+        };
+        (self.codes).see(&op.f, result_in(op), || op.value == argument);
+        if !self.tells_outcome(op) {
             op.value = argument;
         }
     }

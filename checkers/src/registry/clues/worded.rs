@@ -1,5 +1,6 @@
 //! Collects the words that calls answer although no client wrote them. Such a word may be an error
-//! if it reads like one, or if other calls of an update answer a success in another form.
+//! if it reads like one, if it is a message among plain values, or if other calls of an update
+//! answer a success in another form.
 
 use rustc_hash::FxHashSet;
 
@@ -7,7 +8,7 @@ use super::{is_read, payload};
 use crate::formats::Map;
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning};
-use crate::formats::map::word_of;
+use crate::formats::map::{IF_NO_EFFECT, word_of};
 use crate::formats::unused::is_words;
 use crate::registry::alternative::Alternative;
 use crate::registry::understand::Understood;
@@ -22,6 +23,8 @@ pub(super) struct Worded {
     answers: Vec<(String, Value)>,
     /// An answer that begins like a written text is most likely data.
     written_starts: FxHashSet<u16>,
+    /// Whether a client has written a text in the style of a message.
+    has_written_messages: bool,
 }
 
 /// A digest of the first bytes of a text, unless it is empty.
@@ -33,6 +36,13 @@ fn start_of(text: &str) -> Option<u16> {
 fn reads_like_error(word: &Value) -> bool {
     let text = word_of(word);
     matches!(Meaning::of(&text), Some(Meaning::Fail | Meaning::Info)) || lexicon::is_trouble(&text)
+}
+
+/// Whether a text is a sentence, or a word in capitals.
+fn is_message(text: &Value) -> bool {
+    let text = text.as_name().unwrap_or_default();
+    let is_capital = |letter: char| letter.is_ascii_uppercase() || letter == '_';
+    text.contains(' ') || text.len() >= START_BYTES && text.chars().all(is_capital)
 }
 
 fn is_success(answer: &Value) -> bool {
@@ -54,16 +64,24 @@ impl Worded {
         };
         if op.kind == OpType::Invoke {
             self.written_starts.insert(start);
+            self.has_written_messages = self.has_written_messages || is_message(text);
         } else if self.answers.len() < WORDS_MAX
             && !self.written_starts.contains(&start)
             && is_words(text)
-            && (!reads || reads_like_error(text))
+            && (!reads || self.may_fail_read(text))
         {
-            let answer = (op.f.to_string(), entry(text));
+            // A map names only whole results of reads, since stored text may contain any words.
+            let word = if reads { text.clone() } else { entry(text) };
+            let answer = (op.f.to_string(), word);
             if !self.answers.contains(&answer) {
                 self.answers.push(answer);
             }
         }
+    }
+
+    /// Whether the result of a read may be an error, if no client has written it.
+    fn may_fail_read(&self, text: &Value) -> bool {
+        reads_like_error(text) || !self.has_written_messages && is_message(text)
     }
 
     /// The readings in which these words are errors. `sample` has each form of an answer.
@@ -80,7 +98,7 @@ impl Worded {
             if op.kind == OpType::Invoke {
                 stored.extend(is_words(value).then(|| entry(value).identity()));
             } else if !is_unread(&op.f) {
-                let is_data = is_words(value) && !reads_like_error(value);
+                let is_data = is_words(value) && !self.may_fail_read(value);
                 stored.extend(is_data.then(|| entry(value).identity()));
             } else if op.kind == OpType::Ok && is_words(value) && !is_success(value) {
                 answers.push((&op.f, value));
@@ -95,14 +113,16 @@ impl Worded {
                 && !is_success(word)
                 && !stored.contains(&entry(word).identity())
                 && guessed.is_none_or(|guessed| guessed.meaning("result", &text).is_none())
-                && (with_other_form.contains(f) || reads_like_error(word))
+                && (with_other_form.contains(f)
+                    || reads_like_error(word)
+                    || is_read(f) && self.may_fail_read(word))
         };
         let open = answers.into_iter().filter(is_open);
-        let entries = open.map(|(_, word)| entry(word));
+        let entries = open.map(|(f, word)| if is_read(f) { word.clone() } else { entry(word) });
         let (likely, others): (Vec<Value>, Vec<Value>) = entries.partition(reads_like_error);
         let reading = |words: Vec<Value>| {
             let mut reading = Alternative::of_errors(&words, map)?;
-            reading.question += " (use `fail` in place of `info` if such a call had no effect)";
+            reading.question += IF_NO_EFFECT;
             (!understood.has_ends_alone).then_some(reading)
         };
         [likely, others].into_iter().filter_map(reading).collect()

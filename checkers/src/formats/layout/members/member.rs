@@ -9,7 +9,7 @@ use crate::formats::layout::functions::Function;
 use crate::formats::layout::parts;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
-use crate::formats::unused::{self, is_remark};
+use crate::formats::unused::{self, is_remark, is_words};
 use crate::history::Value;
 
 /// A member with more different values does not say how a call ended.
@@ -121,6 +121,13 @@ impl<'a> Member<'a> {
             || unused::may_be_blank_result(self.path)
                 && !lexicon::is_trouble(name)
                 && Meaning::of(name) != Some(Meaning::Ok)
+    }
+
+    /// Whether it mostly holds words that clients have stored, which are no statuses.
+    pub fn has_written_words(&self, written: &FxHashSet<String>) -> bool {
+        self.are_most(|call, value| {
+            is_words(value) && *value != call.argument && written.contains(&value.identity())
+        })
     }
 
     /// Whether it is mostly what the last update has left in the key.

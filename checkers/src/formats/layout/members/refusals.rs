@@ -10,14 +10,12 @@ use super::member::{Member, WORDS_MAX, is_null};
 use super::neighbors::Success;
 use crate::formats::layout::data::Data;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
-use crate::formats::map::{ANY, Map, Rival, word_of};
-use crate::formats::unused::{self, is_remark, is_words};
+use crate::formats::map::{ANY, IF_NO_EFFECT, Map, Rival, word_of};
+use crate::formats::unused::{self, CHANCE_MAX, is_remark, is_words};
 use crate::history::Value;
 
 /// The calls with some word are no refusals if reads have shown at least this many of them.
 const SEEN_MIN: usize = 3;
-/// A word in up to this many calls does not show that it follows from their function.
-const CHANCE_MAX: usize = 2;
 
 /// The calls of one function whose answers have the same word in a member.
 #[derive(Default)]
@@ -114,10 +112,7 @@ fn may_refuse(data: &Data, member: &Member, word: &str, group: &Group) -> bool {
     let name = member.name();
     let names_trouble = lexicon::is_trouble(name);
     let is_unproven = group.seen < SEEN_MIN.max(2 * group.unseen);
-    if group.has_data || Role::Error.fits(name) {
-        return false;
-    }
-    if !member.is_named() && member.function.usage != Usage::Writes {
+    if Role::Error.fits(name) || !member.is_named() && member.function.usage != Usage::Writes {
         return false;
     }
     if is_remark(name) && !names_trouble {
@@ -130,7 +125,8 @@ fn may_refuse(data: &Data, member: &Member, word: &str, group: &Group) -> bool {
     let is_result = has_flag_of_result(data, member, word);
     let is_usual =
         Meaning::of(word).is_some() || (Role::Status.fits(name) || is_result) && !group.is_worded;
-    !is_usual && (is_unproven || names_trouble || lexicon::is_trouble(word) || group.names_node)
+    let is_trouble = names_trouble && word != "false" || lexicon::is_trouble(word);
+    !is_usual && (is_unproven || is_trouble || group.names_node)
 }
 
 /// The reading in which the calls with these words have unknown outcomes. `members` have one path.
@@ -159,7 +155,7 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
     other.add(&entry(ANY));
     let role = data.role_of(path).filter(|role| *role == Role::Applied);
     Rival {
-        question: format!("whether `{path}` says that an operation was refused"),
+        question: format!("whether `{path}` says that an operation was refused{IF_NO_EFFECT}"),
         this: Map::of_field(role.unwrap_or(Role::Ignore), path),
         other,
         is_stricter: false,
@@ -177,7 +173,13 @@ fn choices<'a>(data: &Data, members: &'a [(&Member, Groups)], updates: usize) ->
             let differs_from_others = (all.len() > 1 || is_rare)
                 && word != ANY
                 && !data.table.map.answers_current(&member.function.name);
-            if (groups.len() > 1 || differs_from_others) && may_refuse(data, member, word, group) {
+            // A word that stands beside data means no refusal in any function.
+            let has_data = |(_, groups): &(&Member, Groups)| {
+                groups.get(word).is_some_and(|group| group.has_data)
+            };
+            let is_cleared = group.has_data || !word.is_empty() && members.iter().any(has_data);
+            let is_apart = groups.len() > 1 || differs_from_others;
+            if is_apart && !is_cleared && may_refuse(data, member, word, group) {
                 suspects.insert(word.as_str());
             }
         }

@@ -11,6 +11,13 @@ use crate::history::Value;
 /// The role of a field that is named like the old or the new value of a compare-and-set.
 pub(super) fn of_pair(table: &Table, roles: &Roles, at: Col, role: Role) -> Option<Role> {
     let rows = (0..table.len()).filter(|row| table.cell(*row, at).is_some());
+    // A member that only the values of completions have is a part of the answer.
+    let is_request =
+        |row| roles.cell(table, row, Role::Type).and_then(Value::as_name) == Some("invoke");
+    let is_member = roles.are_standard && table.columns[at].parent.is_some();
+    if is_member && (0..table.len()).any(is_request) && !rows.clone().any(is_request) {
+        return None;
+    }
     let mut functions = rows.map(|row| {
         roles
             .cell(table, row, Role::F)

@@ -1,0 +1,123 @@
+//! Finds the updates that answer null or a code such as -1, while others of their function answer
+//! an ID, a count or an acknowledgment. Such a call may have been refused, and so may a read that
+//! answers the same.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::lexicon::{Meaning, Usage};
+use super::map::{IF_NO_EFFECT, Map, Rival};
+use super::unused::CHANCE_MAX;
+use crate::history::Value;
+
+/// A function that answers more different numbers below 1 answers totals, and no codes.
+const CODES_MAX: usize = 3;
+
+/// What the successes of one function answer, where that is no stored value.
+#[derive(Debug, Default)]
+struct Answers {
+    reads: bool,
+    has_ids: bool,
+    /// Whether one of them answers 1, or a word such as `OK`.
+    has_acknowledgments: bool,
+    has_true: bool,
+    nulls: usize,
+    /// Whether it is a read or a plain write, and answers false.
+    has_false: bool,
+    codes: BTreeSet<i64>,
+}
+
+impl Answers {
+    /// The answers that are unlike a success, as a map spells them.
+    fn marks(&self, others_answer_true: bool) -> impl Iterator<Item = String> {
+        let has_successes = self.has_ids || self.has_acknowledgments || self.has_true || self.reads;
+        // Beside 1 alone, 0 is a count.
+        let is_code = move |code: &&i64| {
+            has_successes && self.codes.len() <= CODES_MAX && (**code < 0 || self.has_ids)
+        };
+        let is_odd = has_successes || others_answer_true && self.nulls <= CHANCE_MAX;
+        let null = (self.nulls > 0 && is_odd).then(String::new);
+        let no = self.has_false.then(|| false.to_string());
+        let codes = self.codes.iter().filter(is_code).map(i64::to_string);
+        null.into_iter().chain(no).chain(codes)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Codes {
+    by_function: BTreeMap<String, Answers>,
+}
+
+impl Codes {
+    /// Notes the answer of a success. `is_data` says whether clients have sent a value like it.
+    pub fn see(&mut self, f: &str, answer: &Value, is_data: impl FnOnce() -> bool) {
+        let usage = Usage::of(f);
+        let reads = usage == Some(Usage::Reads);
+        let may_tell = match usage {
+            Some(Usage::Reads) => matches!(answer, Value::Bool(false) | Value::Int(..0)),
+            Some(Usage::Writes | Usage::Updates | Usage::Swaps) => {
+                matches!(answer, Value::Nil | Value::Int(_) | Value::Bool(_))
+                    || answer.as_name().and_then(Meaning::of) == Some(Meaning::Ok)
+            }
+            _ => false,
+        };
+        if !may_tell || !answer.is_nil() && is_data() {
+            return;
+        }
+        let answers = self.by_function.entry(f.to_owned()).or_default();
+        answers.reads = reads;
+        match answer {
+            Value::Nil => answers.nulls += 1,
+            Value::Int(2..) => answers.has_ids = true,
+            Value::Int(code @ ..=0) => {
+                let has_room = answers.codes.len() <= CODES_MAX;
+                answers.codes.extend(has_room.then_some(*code));
+            }
+            Value::Bool(false) => answers.has_false |= reads || usage == Some(Usage::Writes),
+            Value::Bool(true) => answers.has_true = true,
+            _ => answers.has_acknowledgments = true,
+        }
+    }
+
+    /// Each function with the answers that may be refusals. A write's false is one anyway.
+    fn suspects(&self) -> Vec<(&str, String)> {
+        let has_true = self.by_function.values().any(|answers| answers.has_true);
+        let marks = |reads: bool| {
+            let functions = self.by_function.iter();
+            let chosen = functions.filter(move |(_, answers)| answers.reads == reads);
+            chosen.flat_map(move |(f, answers)| {
+                answers.marks(has_true).map(move |word| (f.as_str(), word))
+            })
+        };
+        let of_reads = marks(true).filter(|(_, word)| marks(false).any(|(_, own)| own == *word));
+        let of_updates = marks(false).filter(|(_, word)| word != "false");
+        of_updates.chain(of_reads).collect()
+    }
+
+    pub fn has_suspects(&self) -> bool {
+        !self.suspects().is_empty()
+    }
+
+    /// The readings in which the calls with one such answer have unknown outcomes.
+    pub fn rivals(&self, settled: &Map) -> Vec<Rival> {
+        let mut by_word = BTreeMap::<String, [Map; 2]>::new();
+        for (f, word) in self.suspects() {
+            if settled.meaning(f, &word).is_none() && settled.meaning("result", &word).is_none() {
+                let [this, other] = by_word.entry(word.clone()).or_default();
+                this.add(&Map::of_word(f, &word, Meaning::Ok.name()));
+                other.add(&Map::of_word(f, &word, Meaning::Info.name()));
+            }
+        }
+        let rival = |(word, [this, other]): (String, [Map; 2])| {
+            let answer = if word.is_empty() { "null" } else { &word };
+            Rival {
+                question: format!(
+                    "whether an operation that answers {answer} was refused{IF_NO_EFFECT}"
+                ),
+                this,
+                other,
+                is_stricter: false,
+            }
+        };
+        by_word.into_iter().map(rival).collect()
+    }
+}
