@@ -245,6 +245,7 @@ fn a_read_may_be_refused_with_a_message_or_as_writes_are() {
         [json!("OK"), json!("CLUSTERDOWN")],
         [json!(true), json!(false)],
         [json!(71), json!(-1)],
+        [json!(71), json!(0)],
     ] {
         let map = if success.is_boolean() { "" } else { "void=put" };
         for (read, is_broken) in [("b", false), ("a", true)] {
@@ -300,4 +301,78 @@ fn a_read_that_finds_nothing_may_be_wrapped() {
     ];
     let [text, ..] = forms(&history);
     assert_eq!(advised(&text, ""), Some(Validity::Valid));
+}
+
+#[test]
+fn the_advice_on_a_correct_store_leads_to_valid() {
+    let put = |value: i64, answer: Value| ("put", json!(value), answer);
+    let get = |answer: Value| ("get", Value::Null, answer);
+    let incr = |answer: Value| ("incr", json!(2), answer);
+    let cas = |new: i64, word: &str| ("cas", json!([4, new]), json!(word));
+    let coded = |code: i64| json!({ "status": code });
+    for history in [
+        vec![
+            put(4, coded(200)),
+            get(coded(307)),
+            get(json!({ "status": 200, "body": 4 })),
+        ],
+        vec![put(4, json!([true, null])), get(json!([true, 4]))],
+        vec![put(4, json!("ok")), get(json!([4, true]))],
+        vec![put(4, json!(4)), put(5, Value::Null), get(json!(4))],
+        vec![incr(json!(2)), incr(json!(-1)), get(json!(2))],
+        vec![
+            incr(json!(2)),
+            incr(Value::Null),
+            get(Value::Null),
+            get(json!(2)),
+        ],
+        vec![
+            put(4, json!(4)),
+            cas(5, "STORED"),
+            cas(6, "EXISTS"),
+            get(json!(5)),
+        ],
+    ] {
+        let [text, ..] = forms(&history);
+        assert_eq!(advised(&text, ""), Some(Validity::Valid), "{text}");
+    }
+}
+
+#[test]
+fn a_store_that_refuses_every_read_is_not_accused() {
+    let history = super::calls(&[
+        r#""op":"put","value":4,"wrong_leader":false"#,
+        r#""op":"get","result":null,"wrong_leader":true"#,
+    ]);
+    expect(&[], &history, 2, "not covered with");
+}
+
+#[test]
+fn a_request_id_hides_no_missing_answer() {
+    let answer = |value: Value, id: &str| json!({ "value": value, "request_id": id });
+    let history = [
+        ("put", json!(4), answer(json!(4), "r1")),
+        ("put", json!(5), answer(Value::Null, "r2")),
+        ("get", Value::Null, answer(json!(4), "r3")),
+    ];
+    expect(&[], &forms(&history)[2], 2, "valid with --map 'put:=info'");
+}
+
+#[test]
+fn false_may_say_that_a_key_is_absent_unless_a_message_disagrees() {
+    let put = ("put", json!(4), json!({ "success": true }));
+    let get = |answer: Value| ("get", Value::Null, answer);
+    let found = get(json!({ "success": true, "value": 4 }));
+    let stale = [put.clone(), found.clone(), get(json!({ "success": false }))];
+    expect(&[], &forms(&stale)[2], 2, "'get:false=absent'");
+    for (message, exit) in [(json!("not the leader"), 0), (Value::Null, 1)] {
+        let answer = json!({ "success": false, "message": message });
+        let history = [put.clone(), ("delete", Value::Null, answer), found.clone()];
+        expect(
+            &["--map", "delete:false=absent"],
+            &forms(&history)[2],
+            exit,
+            "",
+        );
+    }
 }

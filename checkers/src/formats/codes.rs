@@ -1,8 +1,10 @@
 //! Finds the updates that answer null or a code such as -1, while others of their function answer
-//! an ID, a count or an acknowledgment. Such a call may have been refused, and so may a read that
-//! answers the same.
+//! an ID, a count, an acknowledgment or their arguments. Such a call may have been refused, and so
+//! may a read that answers the same.
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use smol_str::SmolStr;
 
 use super::lexicon::{Meaning, Usage};
 use super::map::{IF_NO_EFFECT, Map, Rival};
@@ -12,7 +14,7 @@ use crate::history::Value;
 /// A function that answers more different numbers below 1 answers totals, and no codes.
 const CODES_MAX: usize = 3;
 
-/// What the successes of one function answer, where that is no stored value.
+/// What the successes of one function answer.
 #[derive(Debug, Default)]
 struct Answers {
     reads: bool,
@@ -20,6 +22,9 @@ struct Answers {
     /// Whether one of them answers 1, or a word such as `OK`.
     has_acknowledgments: bool,
     has_true: bool,
+    /// Whether one repeats its argument, and whether one answers another stored value.
+    has_echoes: bool,
+    has_stored_values: bool,
     nulls: usize,
     /// Whether it is a read or a plain write, and answers false.
     has_false: bool,
@@ -29,10 +34,14 @@ struct Answers {
 impl Answers {
     /// The answers that are unlike a success, as a map spells them.
     fn marks(&self, others_answer_true: bool) -> impl Iterator<Item = String> {
-        let has_successes = self.has_ids || self.has_acknowledgments || self.has_true || self.reads;
+        let repeats = self.has_echoes && !self.has_stored_values;
+        let has_successes =
+            self.has_ids || self.has_acknowledgments || self.has_true || repeats || self.reads;
         // Beside 1 alone, 0 is a count.
         let is_code = move |code: &&i64| {
-            has_successes && self.codes.len() <= CODES_MAX && (**code < 0 || self.has_ids)
+            has_successes
+                && self.codes.len() <= CODES_MAX
+                && (**code < 0 || self.has_ids || self.reads)
         };
         let is_odd = has_successes || others_answer_true && self.nulls <= CHANCE_MAX;
         let null = (self.nulls > 0 && is_odd).then(String::new);
@@ -44,29 +53,36 @@ impl Answers {
 
 #[derive(Debug, Default)]
 pub(crate) struct Codes {
-    by_function: BTreeMap<String, Answers>,
+    by_function: BTreeMap<SmolStr, Answers>,
 }
 
 impl Codes {
-    /// Notes the answer of a success. `is_data` says whether clients have sent a value like it.
-    pub fn see(&mut self, f: &str, answer: &Value, is_data: impl FnOnce() -> bool) {
+    /// Notes the answer of a success. `is_stored` says whether any client has sent that value.
+    pub fn see(
+        &mut self,
+        f: &str,
+        [argument, answer]: [&Value; 2],
+        is_stored: impl FnOnce() -> bool,
+    ) {
         let usage = Usage::of(f);
         let reads = usage == Some(Usage::Reads);
         let may_tell = match usage {
-            Some(Usage::Reads) => matches!(answer, Value::Bool(false) | Value::Int(..0)),
-            Some(Usage::Writes | Usage::Updates | Usage::Swaps) => {
-                matches!(answer, Value::Nil | Value::Int(_) | Value::Bool(_))
-                    || answer.as_name().and_then(Meaning::of) == Some(Meaning::Ok)
-            }
+            Some(Usage::Reads) => matches!(answer, Value::Bool(false) | Value::Int(..=0)),
+            Some(Usage::Writes | Usage::Updates | Usage::Swaps) => true,
             _ => false,
         };
-        if !may_tell || !answer.is_nil() && is_data() {
+        if !may_tell {
             return;
         }
-        let answers = self.by_function.entry(f.to_owned()).or_default();
+        let answers = self.by_function.entry(f.into()).or_default();
         answers.reads = reads;
         match answer {
-            Value::Nil => answers.nulls += 1,
+            // A write of nil repeats its argument, and a delete has none.
+            Value::Nil => {
+                answers.nulls += usize::from(!argument.is_nil() || usage != Some(Usage::Writes))
+            }
+            _ if answer == argument => answers.has_echoes = true,
+            _ if is_stored() => answers.has_stored_values = true,
             Value::Int(2..) => answers.has_ids = true,
             Value::Int(code @ ..=0) => {
                 let has_room = answers.codes.len() <= CODES_MAX;
@@ -74,7 +90,11 @@ impl Codes {
             }
             Value::Bool(false) => answers.has_false |= reads || usage == Some(Usage::Writes),
             Value::Bool(true) => answers.has_true = true,
-            _ => answers.has_acknowledgments = true,
+            Value::Int(1) => answers.has_acknowledgments = true,
+            word => {
+                answers.has_acknowledgments |=
+                    word.as_name().and_then(Meaning::of) == Some(Meaning::Ok)
+            }
         }
     }
 

@@ -160,6 +160,12 @@ pub(crate) fn may_tell_outcome(answer: &Value) -> bool {
     })
 }
 
+/// Whether an answer is a pair of a flag and a value, in either order.
+pub(crate) fn has_flag_beside(answer: &Value) -> bool {
+    let is_flag = |item: &Value| matches!(item, Value::Bool(_));
+    matches!(answer.as_items(), Some([one, other]) if is_flag(one) != is_flag(other))
+}
+
 fn has_digit(word: &str) -> bool {
     word.bytes().any(|byte| byte.is_ascii_digit())
 }

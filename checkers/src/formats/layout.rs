@@ -270,10 +270,10 @@ impl Layout {
             guesses.rivals.extend(find(&self.data(), &self.calls));
         }
         self.zeros = Zeros::infer(&self.data(), &self.calls, guesses);
-        (guesses.rivals).extend(voids::rivals(&self.data(), &self.calls));
         self.has_overwrites = presence::suits_overwrites(&self.data(), &self.calls);
         let calls = (&self.calls, &self.clock);
         self.impossible = Impossible::find(&self.data(), calls, &mut guesses.rivals);
+        (guesses.rivals).extend(voids::rivals(&self.data(), &self.calls));
         Ok(())
     }
 

@@ -21,6 +21,12 @@ pub enum Choice {
 }
 
 impl Choice {
+    /// Whether it makes a field the status or the error. Every read may then have been refused.
+    #[doc(hidden)]
+    pub fn names_outcomes(&self) -> bool {
+        matches!(self, Choice::Map(map) if map.has_outcome_field())
+    }
+
     /// Whether an undecided check with this option is reason enough to doubt a violation. Some
     /// checkers cannot decide a key whose initial value is also written, and final reads may fail.
     pub fn may_leave_open(&self) -> bool {

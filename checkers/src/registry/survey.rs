@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::hash::BuildHasher;
 
-use rustc_hash::{FxBuildHasher, FxHashSet};
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use super::alternative::{Alternative, Choice};
 use super::clues::{self, Clues};
@@ -22,7 +22,7 @@ use super::{errors, replaced, unjudged, words};
 use crate::check::keys;
 use crate::formats::Map;
 use crate::formats::codes::Codes;
-use crate::formats::hints::may_tell_outcome;
+use crate::formats::hints::{has_flag_beside, may_tell_outcome};
 use crate::formats::lexicon::Usage;
 use crate::formats::map::result_of;
 use crate::formats::unused::names_key;
@@ -375,12 +375,19 @@ fn may_refuse_with_codes(calls: &[&Op]) -> bool {
     let sent = of_kind(OpType::Invoke).map(|op| clues::payload(&op.value).identity());
     let sent = LazyCell::new(|| FxHashSet::from_iter(sent));
     let mut codes = Codes::default();
-    for op in of_kind(OpType::Ok) {
-        // A late event is sampled without its invocation, which it may only repeat.
-        let is_late = op.process.client().is_some_and(i64::is_negative);
-        codes.see(&op.f, &op.value, || {
-            is_late && op.value.as_int() > Some(0) || sent.contains(&op.value.identity())
-        });
+    let mut arguments = FxHashMap::default();
+    for op in calls {
+        if op.kind == OpType::Invoke {
+            arguments.insert(&op.process, &op.value);
+        } else if op.kind == OpType::Ok {
+            // A late event is sampled without its invocation, which it may only repeat.
+            let is_code = op.value.is_nil() || op.value.as_int().is_some_and(|code| code <= 0);
+            let guess = if is_code { &Value::Bool(true) } else { &op.value };
+            let argument = arguments.remove(&op.process).unwrap_or(guess);
+            codes.see(&op.f, [argument, &op.value], || {
+                sent.contains(&op.value.identity())
+            });
+        }
     }
     of_kind(OpType::Invoke).next().is_some() && codes.has_suspects()
 }
@@ -398,7 +405,8 @@ fn may_wrap_results(calls: &[&Op]) -> bool {
     };
     let is_object = |value: &Value| matches!(value, Value::Map(_));
     // In Jepsen's events, a list is a set of rows or what a drain has found.
-    let may_wrap = |value: &Value| is_wrapper(value) && value.as_items().is_none();
+    let may_wrap =
+        |value: &Value| is_wrapper(value) && value.as_items().is_none() || has_flag_beside(value);
     let are_plain = |usage| !values(OpType::Invoke, usage).any(is_wrapper);
     let wraps_document = |answer: &Value| {
         let is_written = |member| {

@@ -74,10 +74,14 @@ pub(super) fn find(
             continue;
         };
         let may_be_open = is_valid || path.iter().all(|it| it.other.may_leave_open());
+        let names_outcomes = path.iter().any(|other| other.other.names_outcomes());
         let result = match tried.report.validity {
             Validity::Invalid if is_valid => "a violation",
             Validity::Valid if !is_valid => "valid",
-            Validity::Unknown if tried.report.shows_nothing => continue,
+            Validity::Unknown if tried.report.shows_nothing && (is_valid || !names_outcomes) => {
+                continue;
+            }
+            Validity::Unknown if tried.report.shows_nothing => "not covered",
             Validity::Unknown if start.elapsed() >= request.budget.wall => "out of time",
             Validity::Unknown if may_be_open => "undecided",
             _ => {

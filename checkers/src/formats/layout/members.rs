@@ -47,6 +47,8 @@ impl Members {
         let [all, lesser] = [&open, &others].map(|values| members(data, calls, values, &successes));
         let mut found = Members::default();
         let (mut others, mut may_refuse) = (Vec::new(), Vec::from_iter(&lesser));
+        may_refuse
+            .retain(|member| !member.is_surely_previous() && !member.has_written_words(written));
         for member in &all {
             let previous = member.as_previous_value(written);
             if previous.is_some() || !member.is_mostly_flags() {
@@ -54,7 +56,7 @@ impl Members {
             }
             let is_void = data.table.map.is_void(&member.function.name);
             let has_data = member.has_written_words(written);
-            if !has_data && (previous.is_none() || !member.follows_writes()) {
+            if !has_data && (previous.is_none() || !member.is_surely_previous()) {
                 may_refuse.push(member);
             }
             if let Some(rival) = previous {

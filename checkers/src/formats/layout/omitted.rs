@@ -11,6 +11,7 @@ use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{ANY, Map, Rival, result_of};
+use crate::formats::unused::is_remark;
 use crate::history::Value;
 
 /// The functions that return a value and change the store, so that their failure matters.
@@ -307,6 +308,7 @@ impl File<'_> {
         let (table, roles) = (self.table, self.roles);
         let is_named = |at: Col| Role::Result.fits(&table.columns[at].name);
         match table.lineage(at).find_map(|at| roles.of(at)) {
+            _ if roles.of(at).is_none() && is_remark(&table.columns[at].name) => false,
             Some(Role::Result | Role::Found | Role::Applied) => true,
             Some(Role::Status) | None => table.lineage(at).any(is_named),
             Some(_) => false,
@@ -387,6 +389,8 @@ impl File<'_> {
             .iter()
             .chain(roles.all(Role::Applied));
         let (field, _) = answer(answered.first()?)?;
+        // A previous value is missing whenever the key was.
+        let is_open = is_open && !Role::Old.fits(&table.columns[field].name);
         (is_open && !silent.is_empty() && !flags.any(is_omitted)).then_some(Silence {
             field: Some(field),
             calls: silent,

@@ -37,6 +37,7 @@ pub(super) fn decide(
         known: FxHashMap::default(),
         successes: FxHashSet::default(),
         has_other_absence: roles.has(Role::Found),
+        has_refused_write: false,
         guesses,
     };
     for call in &calls.all {
@@ -101,6 +102,7 @@ struct Clues<'a> {
     successes: FxHashSet<(Col, u32)>,
     /// Whether the file has another way than `ok: false` to say that a read found nothing.
     has_other_absence: bool,
+    has_refused_write: bool,
     guesses: &'a mut Guesses,
 }
 
@@ -110,13 +112,15 @@ impl Clues<'_> {
         let Some(row) = call.answered() else {
             return;
         };
-        let reads = self.functions[call.f as usize].usage == Usage::Reads;
+        let usage = self.functions[call.f as usize].usage;
         for column in roles.all(Role::Status) {
             let cell = table.cell(row, *column);
-            if cell.and_then(|value| self.meaning(*column, value)) == Some(Meaning::Ok) {
+            let meaning = cell.and_then(|value| self.meaning(*column, value));
+            self.has_refused_write |= usage == Usage::Writes && meaning == Some(Meaning::No);
+            if meaning == Some(Meaning::Ok) {
                 self.successes.insert((*column, call.f));
-                self.has_other_absence |= reads
-                    && plain(&table.columns[*column].name) == "ok"
+                self.has_other_absence |= usage == Usage::Reads
+                    && lexicon::flag(&table.columns[*column].name).is_some()
                     && !has_data((table, roles), row);
             }
         }
@@ -320,7 +324,10 @@ impl Clues<'_> {
             .map
             .if_false(&self.functions[call.f as usize].name)
         {
-            return Ok(said);
+            let message = failures::error_of((self.table, self.roles), row);
+            let has_other_cause = said == Meaning::Absent
+                && message.is_some_and(|(_, text)| ErrorText::of(text).names_surroundings());
+            return Ok(if has_other_cause { Meaning::Info } else { said });
         }
         if self.said(at, &word).is_some() {
             return Ok(Meaning::No);
@@ -368,8 +375,10 @@ impl Clues<'_> {
     fn doubt_false(&mut self, call: &Call, row: Row, is_ok: bool) {
         let function = &self.functions[call.f as usize];
         let readings = match function.usage {
-            // In Go, `ok` also says whether a lookup found anything.
-            Usage::Reads if is_ok && !self.has_other_absence => [Meaning::Fail, Meaning::Absent],
+            // The flag may also say whether a lookup found anything, as `ok` does in Go.
+            Usage::Reads if (is_ok || !self.has_refused_write) && !self.has_other_absence => {
+                [Meaning::Fail, Meaning::Absent]
+            }
             Usage::Reads | Usage::Swaps | Usage::Tries => return,
             _ if !omitted::changes_store(function) || self.is_said_to_be_known(row) => return,
             _ => [Meaning::Info, Meaning::Fail],

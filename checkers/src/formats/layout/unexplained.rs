@@ -5,7 +5,7 @@ use super::functions::Function;
 use super::parts::{self, Part};
 use super::refusal::Refusal;
 use super::table::{Col, Row};
-use crate::formats::lexicon::{self, Role, Usage};
+use crate::formats::lexicon::{self, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, word_of};
 use crate::formats::swaps;
 use crate::history::Value;
@@ -50,9 +50,15 @@ impl Data<'_> {
                 .into_iter()
                 .filter(move |_| may_tell_presence);
             let creations = creations.map(|word| Map::of_successes_but(&part.path, word, CREATED));
-            [parts::unwrapping(Role::Applied, part, &parts)]
-                .into_iter()
-                .chain(creations)
+            // A field that has other results too must keep its role.
+            let is_flag = |value: &Value| lexicon::truth(value).is_some() || is_zero(value);
+            let is_shared = part.path == *path && !self.table.columns[column].all(is_flag);
+            let flag = if is_shared {
+                Map::of_flag(f)
+            } else {
+                parts::unwrapping(Role::Applied, part, &parts)
+            };
+            [flag].into_iter().chain(creations)
         });
         let echoed = self.roles.left(self.table).into_iter();
         let echoed = echoed.filter(|(at, _)| {

@@ -5,12 +5,13 @@ use std::cell::LazyCell;
 
 use super::calls::{Call, Calls};
 use super::data::Data;
+use super::functions::Function;
 use super::roles::Roles;
 use super::table::{Col, Table};
 use super::wrapped;
 use crate::formats::codes::Codes;
 use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
-use crate::formats::map::{Rival, result_of, word_of};
+use crate::formats::map::{Map, Rival, result_of, word_of};
 use crate::formats::unused::{is_incidental, is_words};
 use crate::history::Value;
 
@@ -40,16 +41,39 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
         let is_total = |answer: &&Value| answer.is_nil() && data.table.map.omits_zero(Role::Result);
         let answer = plain_answer((data.table, data.roles), call);
         if let Some(answer) = answer.filter(|answer| !is_total(answer)) {
-            codes.see(f, answer, || {
-                let may_be_stored = !data.table.map.is_void(f)
-                    && (*answer != Value::Int(1) || data.habits[call.f as usize].answers_values);
-                let argument = data.argument(call).unwrap_or_default();
-                result_of(&argument, true) == answer
-                    || may_be_stored && written.contains(&answer.identity())
+            let argument = data.argument(call).unwrap_or_default();
+            codes.see(f, [result_of(&argument, true), answer], || {
+                !data.table.map.is_void(f)
+                    && (*answer != Value::Int(1) || data.habits[call.f as usize].answers_values)
+                    && written.contains(&answer.identity())
             });
         }
     }
-    codes.rivals(&data.table.map)
+    let mut rivals = codes.rivals(&data.table.map);
+    rivals.extend(of_null_reads(data, calls));
+    rivals
+}
+
+/// The reading in which a read that answers null was refused, if the map says so of an update.
+fn of_null_reads(data: &Data, calls: &Calls) -> Option<Rival> {
+    let if_null = |f: &Function| data.table.map.meaning(f.name_in_map(), "");
+    let refuses = |f: &Function| {
+        let outcome = if_null(f).and_then(Meaning::from_name);
+        f.usage != Usage::Reads && matches!(outcome, Some(Meaning::Info | Meaning::Fail))
+    };
+    data.functions.iter().find(|f| refuses(f))?;
+    let is_open = |call: &&Call| {
+        let f = &data.functions[call.f as usize];
+        (f.usage, call.outcome, if_null(f)) == (Usage::Reads, Meaning::Ok, None)
+            && plain_answer((data.table, data.roles), call).is_some_and(Value::is_nil)
+    };
+    let f = &data.functions[calls.all.iter().find(is_open)?.f as usize].name;
+    Some(Rival {
+        question: format!("whether a `{f}` that answers null was refused too"),
+        this: Map::of_word(f, "", Meaning::Ok.name()),
+        other: Map::of_word(f, "", Meaning::Info.name()),
+        is_stricter: false,
+    })
 }
 
 impl Data<'_> {

@@ -10,7 +10,7 @@ use super::data::Data;
 use super::members::Members;
 use super::parts::{self, ITEMS_MAX, Part, unwrapping};
 use super::table::{Col, Row, opened};
-use crate::formats::hints::role_in_outcome;
+use crate::formats::hints::{has_flag_beside, role_in_outcome};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::unused;
@@ -109,7 +109,8 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
             continue;
         };
         for column in data.answering_fields(call) {
-            let is_list = matches!(data.table.cell(row, column), Some(Value::List(_)));
+            let is_list = (data.table.cell(row, column))
+                .is_some_and(|answer| matches!(answer, Value::List(_)) && !has_flag_beside(answer));
             let is_drain = functions[call.f as usize].name == "drain";
             let found = match data.usage(call) {
                 Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
@@ -206,7 +207,9 @@ fn of_read(
         parts = parts::with_nulls(data.table, row, column);
     }
     let rival = |part: &Part| {
-        let mut other = unwrapping(role, part, &parts);
+        // An item of `value` that has the role of the value would follow a key.
+        let is_item = data.roles.are_events && !part.name().starts_with(char::is_alphabetic);
+        let mut other = unwrapping(if is_item { Role::Result } else { role }, part, &parts);
         // Go returns a value and whether it was found.
         if let [
             first,

@@ -30,6 +30,10 @@ impl Map {
         map
     }
 
+    pub(crate) fn has_outcome_field(&self) -> bool {
+        self.names(Role::Status) || self.names(Role::Error)
+    }
+
     /// The entry for the calls of `f` that lack a status.
     pub(in crate::formats) fn of_missing_status(f: &str, path: &str, outcome: Meaning) -> Map {
         Map::of_word(&format!("{f}/{path}"), "", outcome.name())

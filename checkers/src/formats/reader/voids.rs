@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 
 use crate::formats::codes::Codes;
 use crate::formats::lexicon::{Usage, is_more_than_flag};
-use crate::formats::map::{Map, result_in};
+use crate::formats::map::{Map, result_in, result_of};
 use crate::formats::unused::is_words;
 use crate::history::{Op, OpType, Process, Value};
 
@@ -60,7 +60,8 @@ impl Voids {
         let Some(argument) = argument.filter(|_| op.kind == OpType::Ok) else {
             return;
         };
-        (self.codes).see(&op.f, result_in(op), || op.value == argument);
+        let sent = result_of(&argument, op.key.is_none());
+        self.codes.see(&op.f, [sent, result_in(op)], || false);
         if !self.tells_outcome(op) {
             op.value = argument;
         }

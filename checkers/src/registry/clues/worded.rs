@@ -15,6 +15,8 @@ use crate::registry::understand::Understood;
 use crate::{Op, OpType, Value};
 
 const WORDS_MAX: usize = 64;
+/// An update with more different words answers IDs.
+const CHOICES_MAX: usize = 4;
 const START_BYTES: usize = 4;
 
 #[derive(Debug, Default)]
@@ -107,24 +109,39 @@ impl Worded {
             }
         }
         let guessed = understood.words.answers.results.as_ref();
-        let is_open = |(f, word): &(&str, &Value)| {
-            let text = word_of(word);
+        answers.retain(|(f, word)| {
             (is_unread(f) || is_read(f))
                 && !is_success(word)
                 && !stored.contains(&entry(word).identity())
-                && guessed.is_none_or(|guessed| guessed.meaning("result", &text).is_none())
-                && (with_other_form.contains(f)
-                    || reads_like_error(word)
-                    || is_read(f) && self.may_fail_read(word))
-        };
-        let open = answers.into_iter().filter(is_open);
-        let entries = open.map(|(f, word)| if is_read(f) { word.clone() } else { entry(word) });
+                && guessed.is_none_or(|guessed| guessed.meaning("result", &word_of(word)).is_none())
+        });
+        let (open, rest): (Vec<_>, Vec<_>) = answers.iter().copied().partition(|(f, word)| {
+            with_other_form.contains(f)
+                || reads_like_error(word)
+                || is_read(f) && self.may_fail_read(word)
+        });
+        // Of a few unknown words that one update answers, any may be the refusal.
+        let mut singles = Vec::new();
+        for (f, word) in rest.iter().filter(|(f, _)| !is_read(f)) {
+            let own = rest.iter().filter(|(other, _)| other == f);
+            let count = FxHashSet::from_iter(own.map(|(_, word)| entry(word).identity())).len();
+            if (2..=CHOICES_MAX).contains(&count) && !singles.contains(&vec![entry(word)]) {
+                singles.push(vec![entry(word)]);
+            }
+        }
+        let entries = open
+            .into_iter()
+            .map(|(f, word)| if is_read(f) { word.clone() } else { entry(word) });
         let (likely, others): (Vec<Value>, Vec<Value>) = entries.partition(reads_like_error);
         let reading = |words: Vec<Value>| {
             let mut reading = Alternative::of_errors(&words, map)?;
             reading.question += IF_NO_EFFECT;
             (!understood.has_ends_alone).then_some(reading)
         };
-        [likely, others].into_iter().filter_map(reading).collect()
+        [likely, others]
+            .into_iter()
+            .chain(singles)
+            .filter_map(reading)
+            .collect()
     }
 }

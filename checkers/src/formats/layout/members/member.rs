@@ -9,7 +9,7 @@ use crate::formats::layout::functions::Function;
 use crate::formats::layout::parts;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
-use crate::formats::unused::{self, is_remark, is_words};
+use crate::formats::unused::{self, CHANCE_MAX, is_remark, is_words};
 use crate::history::Value;
 
 /// A member with more different values does not say how a call ended.
@@ -131,8 +131,14 @@ impl<'a> Member<'a> {
     }
 
     /// Whether it is mostly what the last update has left in the key.
-    pub fn follows_writes(&self) -> bool {
+    fn follows_writes(&self) -> bool {
         self.are_most(|update, value| update.replaced.as_ref() == Some(value))
+    }
+
+    /// Whether it follows the writes too often for chance, or has a name for that.
+    pub fn is_surely_previous(&self) -> bool {
+        let filled = self.values().filter(|value| !is_null(value)).count();
+        self.follows_writes() && (filled > CHANCE_MAX || Role::Old.fits(self.name()))
     }
 
     pub fn as_previous_value(&self, written: &FxHashSet<String>) -> Option<Rival> {

@@ -33,6 +33,11 @@ struct Group {
 /// The groups of a member, by the words with which a map names them.
 type Groups = BTreeMap<String, Group>;
 
+/// Whether the number has a meaning in any status.
+pub(super) fn is_usual_code(code: i64) -> bool {
+    code == 0 || Meaning::of_code(code).is_some()
+}
+
 /// Whether the member may be a position in a log, which only a success has.
 fn may_be_position(member: &Member) -> bool {
     let is_number = |value: &Value| is_null(value) || lexicon::whole_number(value).is_some();
@@ -51,6 +56,7 @@ fn words(member: &Member) -> Vec<String> {
     let is_index = (lexicon::words(name).last()).is_some_and(|last| Role::Index.fits(last));
     let is_named = |update: &Success, value: &Value| match lexicon::whole_number(value) {
         _ if is_null(value) || matches!(value, Value::Bool(_)) => true,
+        Some(_) if Role::Status.fits(name) => true,
         Some(number) => number < 0 || number == 0 && (is_index || !is_remark),
         None => !is_remark && is_words(value) && !update.has_sent(value),
     };
@@ -123,8 +129,10 @@ fn may_refuse(data: &Data, member: &Member, word: &str, group: &Group) -> bool {
     }
     // The codes of a status have their usual meanings, and so do flags such as `deleted`.
     let is_result = has_flag_of_result(data, member, word);
-    let is_usual =
-        Meaning::of(word).is_some() || (Role::Status.fits(name) || is_result) && !group.is_worded;
+    let is_odd_code =
+        lexicon::flag(name).is_none() && word.parse().is_ok_and(|code| !is_usual_code(code));
+    let is_status = Role::Status.fits(name) && !is_odd_code;
+    let is_usual = Meaning::of(word).is_some() || (is_status || is_result) && !group.is_worded;
     let is_trouble = names_trouble && word != "false" || lexicon::is_trouble(word);
     !is_usual && (is_unproven || is_trouble || group.names_node)
 }

@@ -5,12 +5,14 @@ use std::ops::Deref;
 
 use rustc_hash::FxHashSet;
 
+use super::refusals::is_usual_code;
 use super::words;
 use crate::formats::layout::calls::{Call, Calls};
 use crate::formats::layout::data::Data;
 use crate::formats::layout::parts::{self, Part};
 use crate::formats::layout::table::{Col, Column};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
+use crate::formats::map::{ANY, word_of};
 use crate::formats::unused::names_node;
 use crate::history::Value;
 
@@ -39,11 +41,12 @@ fn unexplained_statuses(data: &Data) -> Vec<Col> {
         } = &data.table.columns[*at];
         let is_unknown = |value: &Value| match value {
             Value::Bool(_) => lexicon::flag(name).is_none(),
+            Value::Int(code) => lexicon::flag(name).is_none() && !is_usual_code(*code),
             _ => words::is_unknown(value) || names_node(value),
         };
-        let mut entries = data.table.map.words.iter();
-        let is_settled = entries.any(|entry| entry.field == *path && !entry.word.is_empty());
-        words.iter().any(is_unknown) && !is_settled
+        let has_entry = |word: &str| data.table.map.meaning(path, word).is_some();
+        let is_open = |value: &Value| is_unknown(value) && !has_entry(&word_of(value));
+        words.iter().any(is_open) && !has_entry(ANY)
     };
     let statuses = data.roles.all(Role::Status).iter().copied();
     Vec::from_iter(statuses.filter(|at| data.roles.are_standard && is_unexplained(at)))

@@ -91,7 +91,12 @@ pub(super) fn find_pairs(table: &Table, roles: &mut Roles) {
         halves.contains(&(*role, field)) || field.starts_with("value.1.")
     };
     let is_paired = table.map.fields.iter().any(is_half);
-    let has_other_key = roles.has(Role::Key) && table.find("value.0") != roles.one(Role::Key);
+    let has_other_key = match roles.one(Role::Key) {
+        Some(key) => table.find("value.0") != Some(key),
+        None => table
+            .find(Role::Key.name())
+            .is_some_and(|at| table.columns[at].filled > 0),
+    };
     for (role, field) in halves.into_iter().filter(|_| is_paired && !has_other_key) {
         if let Some(column) = table.find(field).filter(|at| roles.of(*at).is_none()) {
             roles.give(column, role);
