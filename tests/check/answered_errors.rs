@@ -131,7 +131,9 @@ fn an_entry_for_null_leaves_the_other_answers_alone() {
     for (is_broken, exit) in [(false, 0), (true, 1)] {
         for success in [json!(71), json!(4)] {
             for text in forms(&history("put", [success, Value::Null], is_broken)) {
-                expect(&["--map", "void=put,put:=fail"], &text, exit, "");
+                expect(&["--map", "void=put,put:=fail,get:=ok"], &text, exit, "");
+                // A read that answers null may have been refused, as such a put was.
+                expect(&["--map", "void=put,put:=fail"], &text, 2 * exit, "");
             }
         }
     }

@@ -309,6 +309,7 @@ fn the_advice_on_a_correct_store_leads_to_valid() {
     let get = |answer: Value| ("get", Value::Null, answer);
     let incr = |answer: Value| ("incr", json!(2), answer);
     let cas = |new: i64, word: &str| ("cas", json!([4, new]), json!(word));
+    let said = |f, argument: Value, word: &str| (f, argument, json!({ "r": word }));
     let coded = |code: i64| json!({ "status": code });
     for history in [
         vec![
@@ -316,6 +317,19 @@ fn the_advice_on_a_correct_store_leads_to_valid() {
             get(coded(307)),
             get(json!({ "status": 200, "body": 4 })),
         ],
+        vec![
+            put(4, coded(200)),
+            put(5, coded(307)),
+            ("cas", json!([9, 6]), coded(409)),
+            get(json!(4)),
+        ],
+        vec![
+            said("put", json!(4), "done"),
+            said("put", json!(5), "later"),
+            said("cas", json!([9, 6]), "mismatch"),
+            get(json!(4)),
+        ],
+        vec![incr(json!(2)), get(json!(-1)), get(json!(2))],
         vec![put(4, json!([true, null])), get(json!([true, 4]))],
         vec![put(4, json!("ok")), get(json!([4, true]))],
         vec![put(4, json!(4)), put(5, Value::Null), get(json!(4))],
@@ -374,5 +388,30 @@ fn false_may_say_that_a_key_is_absent_unless_a_message_disagrees() {
             exit,
             "",
         );
+    }
+}
+
+#[test]
+fn null_is_no_total_of_a_counter_that_starts_at_zero() {
+    let get = |answer: Value| ("get", Value::Null, answer);
+    let history = [
+        get(json!(0)),
+        ("incr", json!(2), json!(2)),
+        get(Value::Null),
+    ];
+    expect(&[], &forms(&history)[2], 2, "valid with --map 'get:=info'");
+}
+
+#[test]
+fn null_from_a_delete_is_judged_if_writes_fill_that_member() {
+    let update = |f, value: Value, before: Value| (f, value, json!({ "prev": before }));
+    for (before, exit) in [(json!("v5"), 0), (Value::Null, 2)] {
+        let history = [
+            update("put", json!("v4"), Value::Null),
+            update("put", json!("v5"), json!("v4")),
+            ("get", Value::Null, json!({ "value": "v5" })),
+            update("delete", Value::Null, before),
+        ];
+        expect(&[], &forms(&history)[2], exit, "");
     }
 }

@@ -21,10 +21,10 @@ pub enum Choice {
 }
 
 impl Choice {
-    /// Whether it makes a field the status or the error. Every read may then have been refused.
+    /// Whether it says how reads have ended, so that every read may have been refused.
     #[doc(hidden)]
     pub fn names_outcomes(&self) -> bool {
-        matches!(self, Choice::Map(map) if map.has_outcome_field())
+        matches!(self, Choice::Map(map) if map.names_outcomes())
     }
 
     /// Whether an undecided check with this option is reason enough to doubt a violation. Some

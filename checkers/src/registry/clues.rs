@@ -289,9 +289,11 @@ impl Clues {
         }
     }
 
-    /// The readings in which the words that calls answer are errors.
+    /// The readings in which the words and codes that calls answer are errors.
     pub fn as_errors(&self, sample: &[Op], understood: &Understood, map: &Map) -> Vec<Alternative> {
-        self.worded.as_errors(sample, understood, map)
+        let mut readings = self.worded.as_errors(sample, understood, map);
+        readings.extend(self.as_failed_read(sample, understood, map));
+        readings
     }
 
     /// Decides what true and false from a write mean.

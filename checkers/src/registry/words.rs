@@ -80,6 +80,15 @@ impl Words {
         renamed.map_or(theirs, |(_, ours)| ours.name)
     }
 
+    /// Whether a function of the history lowers a counter by its argument.
+    pub(super) fn subtracts(&self, theirs: &str) -> bool {
+        let ours = self.function(theirs);
+        let mut functions = self.functions.iter();
+        ours == "decrement"
+            || ours.contains("subtract")
+            || functions.any(|(known, ours)| known == theirs && ours.is_negative)
+    }
+
     pub(super) fn is_note(&self, op: &Op) -> bool {
         op.kind == OpType::Info
             && op.process.client().is_some()

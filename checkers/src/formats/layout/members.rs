@@ -17,6 +17,7 @@ use super::calls::Calls;
 use super::data::Data;
 use crate::formats::lexicon::{self, Usage};
 use crate::formats::map::Rival;
+use crate::history::Value;
 use member::Member;
 use neighbors::Success;
 use values::{ByPlace, Place, Values};
@@ -49,6 +50,20 @@ impl Members {
         let (mut others, mut may_refuse) = (Vec::new(), Vec::from_iter(&lesser));
         may_refuse
             .retain(|member| !member.is_surely_previous() && !member.has_written_words(written));
+        // Null alone suggests no reading of a field, but another function may fill it.
+        for member in lesser
+            .iter()
+            .filter(|member| member.values().all(Value::is_nil))
+        {
+            let is_filled = |other: &Member| {
+                other.path == member.path
+                    && !other.values().all(Value::is_nil)
+                    && other.as_previous_value(written).is_some()
+            };
+            if lesser.iter().any(is_filled) && !data.table.map.is_void(&member.function.name) {
+                found.rivals.extend(member.as_previous_value(written));
+            }
+        }
         for member in &all {
             let previous = member.as_previous_value(written);
             if previous.is_some() || !member.is_mostly_flags() {

@@ -10,7 +10,7 @@ use super::guesses::Guesses;
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
-use crate::formats::map::{ANY, Map, Rival, result_of};
+use crate::formats::map::{Map, Rival, result_of};
 use crate::formats::unused::is_remark;
 use crate::history::Value;
 
@@ -419,7 +419,7 @@ impl File<'_> {
             flags.filter(move |at| {
                 let column = &self.table.columns[**at];
                 column.words.contains(&Value::Bool(truth))
-                    && self.table.map.meaning(&column.path, ANY).is_none()
+                    && self.table.map.meaning(&column.path, "").is_none()
             })
         };
         let has_status = |call: &usize| {

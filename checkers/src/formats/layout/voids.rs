@@ -10,7 +10,7 @@ use super::roles::Roles;
 use super::table::{Col, Table};
 use super::wrapped;
 use crate::formats::codes::Codes;
-use crate::formats::lexicon::{Answer, Meaning, Role, Usage, is_zero};
+use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, Rival, result_of, word_of};
 use crate::formats::unused::{is_incidental, is_words};
 use crate::history::Value;
@@ -54,22 +54,29 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
     rivals
 }
 
-/// The reading in which a read that answers null was refused, if the map says so of an update.
+/// The reading in which a read that answers null was refused, if the map says so of an update,
+/// or if a counter without updates reads as 0.
 fn of_null_reads(data: &Data, calls: &Calls) -> Option<Rival> {
     let if_null = |f: &Function| data.table.map.meaning(f.name_in_map(), "");
     let refuses = |f: &Function| {
         let outcome = if_null(f).and_then(Meaning::from_name);
         f.usage != Usage::Reads && matches!(outcome, Some(Meaning::Info | Meaning::Fail))
     };
-    data.functions.iter().find(|f| refuses(f))?;
+    let answer = |call: &Call| plain_answer((data.table, data.roles), call);
+    let reads_zero =
+        |call: &Call| data.usage(call) == Usage::Reads && answer(call) == Some(&Value::Int(0));
+    let counts = data.functions.iter().any(|f| lexicon::may_count(&f.name));
+    if !(data.functions.iter().any(refuses) || counts && calls.all.iter().any(reads_zero)) {
+        return None;
+    }
     let is_open = |call: &&Call| {
         let f = &data.functions[call.f as usize];
         (f.usage, call.outcome, if_null(f)) == (Usage::Reads, Meaning::Ok, None)
-            && plain_answer((data.table, data.roles), call).is_some_and(Value::is_nil)
+            && answer(call).is_some_and(Value::is_nil)
     };
     let f = &data.functions[calls.all.iter().find(is_open)?.f as usize].name;
     Some(Rival {
-        question: format!("whether a `{f}` that answers null was refused too"),
+        question: format!("whether a `{f}` that answers null was refused"),
         this: Map::of_word(f, "", Meaning::Ok.name()),
         other: Map::of_word(f, "", Meaning::Info.name()),
         is_stricter: false,

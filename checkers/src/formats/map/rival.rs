@@ -1,7 +1,7 @@
 //! Other readings of a file, each as the entries of a map.
 
-use super::{ANY, FALSE, Map, Ties};
-use crate::formats::lexicon::{Meaning, Role};
+use super::{ANY, FALSE, Map, Ties, Word};
+use crate::formats::lexicon::{Meaning, Role, Usage};
 
 /// Ends a question whose other reading gives some calls an unknown outcome.
 pub(crate) const IF_NO_EFFECT: &str =
@@ -30,8 +30,9 @@ impl Map {
         map
     }
 
-    pub(crate) fn has_outcome_field(&self) -> bool {
-        self.names(Role::Status) || self.names(Role::Error)
+    pub(crate) fn names_outcomes(&self) -> bool {
+        let is_of_reads = |entry: &Word| Usage::of(&entry.field) == Some(Usage::Reads);
+        self.names(Role::Status) || self.names(Role::Error) || self.words.iter().any(is_of_reads)
     }
 
     /// The entry for the calls of `f` that lack a status.

@@ -19,7 +19,7 @@ const STATUSES_MAX: usize = 4;
 /// A larger number is no code for success.
 const CODE_MAX: u64 = 999;
 /// A word in up to this many calls does not show that it follows from their function.
-pub(in crate::formats) const CHANCE_MAX: usize = 2;
+pub(crate) const CHANCE_MAX: usize = 2;
 
 /// A set of functions, with one bit for each.
 type Mask = u32;

@@ -1,7 +1,8 @@
 //! Decides which results mean "nothing", and offers the other reading wherever that is a guess.
 
-use super::Clues;
-use crate::Value;
+use std::collections::BTreeSet;
+
+use super::{Clues, is_read, payload};
 use crate::formats::Map;
 use crate::formats::hints::may_be_error;
 use crate::formats::lexicon::Meaning;
@@ -11,6 +12,7 @@ use crate::registry::answers::{Blanks, spelled};
 use crate::registry::claims::Judged;
 use crate::registry::models::ModelKind;
 use crate::registry::understand::Understood;
+use crate::{Op, OpType, Value};
 
 const ZERO: Value = Value::Int(0);
 
@@ -110,6 +112,34 @@ impl Clues {
         if self.has_read_zero && is_open(&&ZERO) {
             self.conclude_zero(understood, has_init);
         }
+    }
+
+    /// The reading in which a read of -1 has failed, if updates answer numbers too, and none can
+    /// have led to that value.
+    pub(super) fn as_failed_read(
+        &self,
+        sample: &[Op],
+        understood: &Understood,
+        map: &Map,
+    ) -> Option<Alternative> {
+        const CODE: Value = Value::Int(-1);
+        self.suspects
+            .iter()
+            .find(|code| code.value == CODE && code.is_read)?;
+        let lowers = |op: &Op| {
+            let is_negative = payload(&op.value).as_int().is_some_and(i64::is_negative);
+            op.kind == OpType::Invoke && (is_negative || understood.words.subtracts(&op.f))
+        };
+        let numbers = |kind: OpType| {
+            let updates = sample
+                .iter()
+                .filter(move |op| op.kind == kind && !is_read(&op.f));
+            BTreeSet::from_iter(updates.filter_map(|op| payload(&op.value).as_int()))
+        };
+        let answers_numbers = understood.model.judged == Judged::Counters
+            || !numbers(OpType::Ok).is_subset(&numbers(OpType::Invoke));
+        let is_code = answers_numbers && !sample.iter().any(lowers);
+        Alternative::of_errors([&CODE], map).filter(|_| is_code)
     }
 
     fn conclude_word(&self, understood: &mut Understood, value: &Value) {

@@ -9,7 +9,7 @@ use crate::formats::Map;
 use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning};
 use crate::formats::map::{IF_NO_EFFECT, word_of};
-use crate::formats::unused::is_words;
+use crate::formats::unused::{CHANCE_MAX, is_words};
 use crate::registry::alternative::Alternative;
 use crate::registry::understand::Understood;
 use crate::{Op, OpType, Value};
@@ -124,8 +124,13 @@ impl Worded {
         let mut singles = Vec::new();
         for (f, word) in rest.iter().filter(|(f, _)| !is_read(f)) {
             let own = rest.iter().filter(|(other, _)| other == f);
+            let calls = sample
+                .iter()
+                .filter(|op| op.kind == OpType::Ok && op.f == *f);
+            let is_rare_message = is_message(word) && calls.count() <= CHANCE_MAX;
             let count = FxHashSet::from_iter(own.map(|(_, word)| entry(word).identity())).len();
-            if (2..=CHOICES_MAX).contains(&count) && !singles.contains(&vec![entry(word)]) {
+            let is_choice = (2..=CHOICES_MAX).contains(&count) || is_rare_message;
+            if is_choice && !singles.contains(&vec![entry(word)]) {
                 singles.push(vec![entry(word)]);
             }
         }

@@ -33,6 +33,13 @@ struct Group {
 /// The groups of a member, by the words with which a map names them.
 type Groups = BTreeMap<String, Group>;
 
+fn usual_meaning(word: &str) -> Option<Meaning> {
+    let meaning = word
+        .parse()
+        .map_or_else(|_| Meaning::of(word), Meaning::of_code);
+    meaning.filter(|meaning| *meaning != Meaning::Invoke)
+}
+
 /// Whether the number has a meaning in any status.
 pub(super) fn is_usual_code(code: i64) -> bool {
     code == 0 || Meaning::of_code(code).is_some()
@@ -141,16 +148,19 @@ fn may_refuse(data: &Data, member: &Member, word: &str, group: &Group) -> bool {
 fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival {
     let path = members[0].0.path;
     let entry = |word: &str| {
-        let meaning = if refusing.contains(&word) { Meaning::Info } else { Meaning::Ok };
-        Map::of_word(path, word, meaning.name())
+        let meaning =
+            if refusing.contains(&word) { Some(Meaning::Info) } else { usual_meaning(word) };
+        Map::of_word(path, word, meaning.unwrap_or(Meaning::Ok).name())
     };
-    let mut named = BTreeSet::from_iter(refusing.iter().copied());
-    if refusing.contains(&ANY) {
-        named.extend((members.iter()).flat_map(|(_, groups)| groups.keys().map(String::as_str)));
-    }
+    let all = members.iter().flat_map(|(_, groups)| groups.keys());
+    let all = BTreeSet::from_iter(all.map(String::as_str));
+    // A word with a usual meaning keeps it. It needs an entry only beside one for any other word.
+    let has_any = all.contains(ANY);
     let mut other = Map::of_field(Role::Status, path);
-    for word in named.into_iter().filter(|word| !["", ANY].contains(word)) {
-        other.add(&entry(word));
+    for word in all.into_iter().filter(|word| !["", ANY].contains(word)) {
+        if has_any || usual_meaning(word).is_none() {
+            other.add(&entry(word));
+        }
     }
     // The calls of other functions lack the member too.
     for (member, groups) in members.iter().filter(|_| refusing.contains(&"")) {
@@ -160,7 +170,9 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
         }
     }
     other.add(&Map::of_word(path, "", Meaning::Ok.name()));
-    other.add(&entry(ANY));
+    if has_any {
+        other.add(&entry(ANY));
+    }
     let role = data.role_of(path).filter(|role| *role == Role::Applied);
     Rival {
         question: format!("whether `{path}` says that an operation was refused{IF_NO_EFFECT}"),
