@@ -392,14 +392,15 @@ fn false_may_say_that_a_key_is_absent_unless_a_message_disagrees() {
 }
 
 #[test]
-fn null_is_no_total_of_a_counter_that_starts_at_zero() {
-    let get = |answer: Value| ("get", Value::Null, answer);
-    let history = [
-        get(json!(0)),
+fn null_from_a_counter_or_a_set_may_be_a_refusal() {
+    for (f, answer, state) in [
         ("incr", json!(2), json!(2)),
-        get(Value::Null),
-    ];
-    expect(&[], &forms(&history)[2], 2, "valid with --map 'get:=info'");
+        ("add", json!("ok"), json!([2])),
+    ] {
+        let read = |answer: Value| ("read", Value::Null, answer);
+        let history = [(f, json!(2), answer), read(Value::Null), read(state)];
+        expect(&[], &forms(&history)[2], 2, "valid with --map 'read:=info'");
+    }
 }
 
 #[test]
@@ -413,5 +414,22 @@ fn null_from_a_delete_is_judged_if_writes_fill_that_member() {
             update("delete", Value::Null, before),
         ];
         expect(&[], &forms(&history)[2], exit, "");
+    }
+}
+
+#[test]
+fn null_from_a_delete_is_judged_if_writes_answer_the_previous_value() {
+    let history = [
+        ("put", json!("v4"), Value::Null),
+        ("put", json!("v5"), json!("v4")),
+        ("delete", Value::Null, Value::Null),
+    ];
+    for text in forms(&history) {
+        expect(
+            &[],
+            &text,
+            2,
+            "a violation with --map 'f:delete=get-and-set'",
+        );
     }
 }

@@ -130,7 +130,19 @@ pub(super) fn conclude(ops: &[Op], understood: &mut Understood, map: &Map) {
     if !understood.model.functions.contains(&"get-and-set") || understood.has_ends_alone {
         return;
     }
-    for (f, tally) in tallies(ops, understood) {
+    let tallies = tallies(ops, understood);
+    let is_usual =
+        (tallies.values()).any(|tally| !tally.appends && tally.news > 0 && tally.is_likely());
+    for (f, tally) in tallies {
+        // If one function answers the previous value, another that always answers null may too.
+        let is_blank = !tally.appends && tally.blanks > 0 && tally.news + tally.echoes == 0;
+        if is_usual && is_blank && !map.is_void(f) {
+            understood.alternatives.push(Alternative::stricter(
+                format!("whether null from `{f}` is the previous value"),
+                Choice::Map(Map::of_void(f)),
+                Choice::Map(Map::of_word("f", f, tally.function())),
+            ));
+        }
         if tally.news == 0 || map.is_void(f) {
             continue;
         }

@@ -55,24 +55,28 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
 }
 
 /// The reading in which a read that answers null was refused, if the map says so of an update,
-/// or if a counter without updates reads as 0.
+/// or if it reads a counter or a set.
 fn of_null_reads(data: &Data, calls: &Calls) -> Option<Rival> {
     let if_null = |f: &Function| data.table.map.meaning(f.name_in_map(), "");
     let refuses = |f: &Function| {
         let outcome = if_null(f).and_then(Meaning::from_name);
         f.usage != Usage::Reads && matches!(outcome, Some(Meaning::Info | Meaning::Fail))
     };
-    let answer = |call: &Call| plain_answer((data.table, data.roles), call);
-    let reads_zero =
-        |call: &Call| data.usage(call) == Usage::Reads && answer(call) == Some(&Value::Int(0));
-    let counts = data.functions.iter().any(|f| lexicon::may_count(&f.name));
-    if !(data.functions.iter().any(refuses) || counts && calls.all.iter().any(reads_zero)) {
+    // The type of Jepsen's events says that the read succeeded.
+    let has_no_null = !data.roles.are_standard
+        && !data.functions.iter().any(|f| f.usage == Usage::Writes)
+        && (data.functions.iter()).any(|f| f.adds() || lexicon::may_count(&f.name));
+    let has_answers = data.roles.are_events || data.roles.has(Role::Result);
+    let may_be_refusal = has_no_null || data.functions.iter().any(refuses);
+    if !has_answers || !may_be_refusal || data.table.map.omits_zero(Role::Result) {
         return None;
     }
     let is_open = |call: &&Call| {
         let f = &data.functions[call.f as usize];
         (f.usage, call.outcome, if_null(f)) == (Usage::Reads, Meaning::Ok, None)
-            && answer(call).is_some_and(Value::is_nil)
+            && data
+                .result(call, &Value::Nil)
+                .is_ok_and(|result| result_of(&result, data.roles.are_standard).is_nil())
     };
     let f = &data.functions[calls.all.iter().find(is_open)?.f as usize].name;
     Some(Rival {
