@@ -359,6 +359,13 @@ fn a_store_that_refuses_every_read_is_not_accused() {
         r#""op":"get","result":null,"wrong_leader":true"#,
     ]);
     expect(&[], &history, 2, "not covered with");
+    let history = [
+        ("put", json!("a"), json!("OK")),
+        ("get", Value::Null, json!("BUSY")),
+    ];
+    for text in forms(&history) {
+        expect(&[], &text, 2, "not covered with");
+    }
 }
 
 #[test]

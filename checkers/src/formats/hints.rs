@@ -160,6 +160,14 @@ pub(crate) fn may_tell_outcome(answer: &Value) -> bool {
     })
 }
 
+/// Whether a text is a sentence, or a word in capitals.
+pub(crate) fn is_message(text: &Value) -> bool {
+    const LETTERS_MIN: usize = 4;
+    let text = text.as_name().unwrap_or_default();
+    let is_capital = |letter: char| letter.is_ascii_uppercase() || letter == '_';
+    text.contains(' ') || text.len() >= LETTERS_MIN && text.chars().all(is_capital)
+}
+
 /// Whether an answer is a pair of a flag and a value, in either order.
 pub(crate) fn has_flag_beside(answer: &Value) -> bool {
     let is_flag = |item: &Value| matches!(item, Value::Bool(_));

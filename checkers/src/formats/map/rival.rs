@@ -1,7 +1,9 @@
 //! Other readings of a file, each as the entries of a map.
 
 use super::{ANY, FALSE, Map, Ties, Word};
-use crate::formats::lexicon::{Meaning, Role, Usage};
+use crate::formats::hints::is_message;
+use crate::formats::lexicon::{Meaning, Role, Usage, is_trouble};
+use crate::history::Value;
 
 /// Ends a question whose other reading gives some calls an unknown outcome.
 pub(crate) const IF_NO_EFFECT: &str =
@@ -31,7 +33,10 @@ impl Map {
     }
 
     pub(crate) fn names_outcomes(&self) -> bool {
-        let is_of_reads = |entry: &Word| Usage::of(&entry.field) == Some(Usage::Reads);
+        let is_of_reads = |entry: &Word| {
+            let is_error = is_trouble(&entry.word) || is_message(&Value::str(&entry.word));
+            Usage::of(&entry.field) == Some(Usage::Reads) || entry.field == "result" && is_error
+        };
         self.names(Role::Status) || self.names(Role::Error) || self.words.iter().any(is_of_reads)
     }
 

@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 
 use super::{is_read, payload};
 use crate::formats::Map;
-use crate::formats::hints::ErrorText;
+use crate::formats::hints::{ErrorText, is_message};
 use crate::formats::lexicon::{self, Meaning};
 use crate::formats::map::{IF_NO_EFFECT, word_of};
 use crate::formats::unused::{CHANCE_MAX, is_words};
@@ -38,13 +38,6 @@ fn start_of(text: &str) -> Option<u16> {
 fn reads_like_error(word: &Value) -> bool {
     let text = word_of(word);
     matches!(Meaning::of(&text), Some(Meaning::Fail | Meaning::Info)) || lexicon::is_trouble(&text)
-}
-
-/// Whether a text is a sentence, or a word in capitals.
-fn is_message(text: &Value) -> bool {
-    let text = text.as_name().unwrap_or_default();
-    let is_capital = |letter: char| letter.is_ascii_uppercase() || letter == '_';
-    text.contains(' ') || text.len() >= START_BYTES && text.chars().all(is_capital)
 }
 
 fn is_success(answer: &Value) -> bool {
