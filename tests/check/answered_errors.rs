@@ -230,7 +230,7 @@ fn a_swap_that_met_no_leader_has_compared_nothing() {
 
 #[test]
 fn a_read_may_answer_an_error_too() {
-    let mut truths = vec!["result:NOT_LEADER=info".to_owned()];
+    let mut truths = Vec::from(["result:NOT_LEADER=info", "error:moved=info"].map(String::from));
     for field in ["value", "value.1"] {
         truths.extend([
             format!("error={field}.error"),

@@ -5,6 +5,7 @@ mod answered_errors;
 mod constants;
 mod documents;
 mod durations;
+mod error_codes;
 mod evidence;
 mod forms;
 mod guesses;

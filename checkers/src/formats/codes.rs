@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use smol_str::SmolStr;
 
-use super::lexicon::{Meaning, Usage};
+use super::lexicon::{Meaning, Usage, may_count};
 use super::map::{IF_NO_EFFECT, Map, Rival};
 use super::unused::CHANCE_MAX;
 use crate::history::Value;
@@ -26,17 +26,23 @@ struct Answers {
     has_echoes: bool,
     has_stored_values: bool,
     nulls: usize,
+    /// Whether one answers anything but null.
+    has_answers: bool,
     /// Whether it is a read or a plain write, and answers false.
     has_false: bool,
     codes: BTreeSet<i64>,
 }
 
 impl Answers {
+    /// Whether some answers say that their calls took place.
+    fn has_successes(&self) -> bool {
+        let repeats = self.has_echoes && !self.has_stored_values;
+        self.has_ids || self.has_acknowledgments || self.has_true || repeats
+    }
+
     /// The answers that are unlike a success, as a map spells them.
     fn marks(&self, others_answer_true: bool) -> impl Iterator<Item = String> {
-        let repeats = self.has_echoes && !self.has_stored_values;
-        let has_successes =
-            self.has_ids || self.has_acknowledgments || self.has_true || repeats || self.reads;
+        let has_successes = self.has_successes() || self.reads;
         // Beside 1 alone, 0 is a count.
         let is_code = move |code: &&i64| {
             has_successes
@@ -54,6 +60,8 @@ impl Answers {
 #[derive(Debug, Default)]
 pub(crate) struct Codes {
     by_function: BTreeMap<SmolStr, Answers>,
+    /// Whether an update answers something else than its argument, unlike those of Jepsen.
+    pub has_results: bool,
 }
 
 impl Codes {
@@ -76,6 +84,8 @@ impl Codes {
         }
         let answers = self.by_function.entry(f.into()).or_default();
         answers.reads = reads;
+        answers.has_answers |= !answer.is_nil();
+        self.has_results |= !reads && answer != argument;
         match answer {
             // A write of nil repeats its argument, and a delete has none.
             Value::Nil => {
@@ -117,27 +127,55 @@ impl Codes {
         !self.suspects().is_empty()
     }
 
-    /// The readings in which the calls with one such answer have unknown outcomes.
+    /// The readings in which the calls with one such answer have unknown outcomes, and in which
+    /// those that answer null beside successes had no effect.
     pub fn rivals(&self, settled: &Map) -> Vec<Rival> {
-        let mut by_word = BTreeMap::<String, [Map; 2]>::new();
+        let mut by_word = BTreeMap::<String, Vec<&str>>::new();
         for (f, word) in self.suspects() {
-            if settled.meaning(f, &word).is_none() && settled.meaning("result", &word).is_none() {
-                let [this, other] = by_word.entry(word.clone()).or_default();
-                this.add(&Map::of_word(f, &word, Meaning::Ok.name()));
-                other.add(&Map::of_word(f, &word, Meaning::Info.name()));
+            if is_open(settled, f, &word) {
+                by_word.entry(word).or_default().push(f);
             }
         }
-        let rival = |(word, [this, other]): (String, [Map; 2])| {
-            let answer = if word.is_empty() { "null" } else { &word };
-            Rival {
-                question: format!(
-                    "whether an operation that answers {answer} was refused{IF_NO_EFFECT}"
-                ),
-                this,
-                other,
-                is_stricter: false,
-            }
+        let nulls = by_word.get("").into_iter().flatten().copied();
+        let may_decline = |f: &&str| {
+            let answers = &self.by_function[*f];
+            // Among totals, null is first of all zero.
+            answers.has_successes() && !(may_count(f) && (answers.has_ids || answers.has_echoes))
         };
-        by_word.into_iter().map(rival).collect()
+        let declining = Vec::from_iter(nulls.filter(may_decline));
+        let milder = (by_word.iter()).filter_map(|(word, all)| rival(all, word, Meaning::Info));
+        Vec::from_iter(milder.chain(rival(&declining, "", Meaning::Fail)))
     }
+
+    /// The reading in which the functions that answer only null were refused every time.
+    pub fn as_always_refused(&self, settled: &Map) -> Option<Rival> {
+        let functions = self.by_function.iter();
+        let silent = functions.filter(|(f, own)| !own.has_answers && is_open(settled, f, ""));
+        let silent = Vec::from_iter(silent.map(|(f, _)| f.as_str()));
+        rival(&silent, "", Meaning::Info)
+    }
+}
+
+fn is_open(settled: &Map, f: &str, word: &str) -> bool {
+    settled.meaning(f, word).is_none() && settled.meaning("result", word).is_none()
+}
+
+/// The reading in which the calls of these functions that answer `word` have another outcome.
+fn rival(functions: &[&str], word: &str, other: Meaning) -> Option<Rival> {
+    let entries = |outcome: Meaning| {
+        let mut map = Map::default();
+        for f in functions {
+            map.add(&Map::of_word(f, word, outcome.name()));
+        }
+        map
+    };
+    let answer = if word.is_empty() { "null" } else { word };
+    let is_stricter = other == Meaning::Fail;
+    let advice = if is_stricter { "" } else { IF_NO_EFFECT };
+    (!functions.is_empty()).then(|| Rival {
+        question: format!("whether an operation that answers {answer} was refused{advice}"),
+        this: entries(Meaning::Ok),
+        other: entries(other),
+        is_stricter,
+    })
 }

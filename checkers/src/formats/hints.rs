@@ -3,7 +3,7 @@
 
 mod unclear;
 
-use super::lexicon::{self, Meaning, Role, words};
+use super::lexicon::{self, Meaning, Role, Usage, words};
 use crate::history::Value;
 pub(crate) use unclear::Unclear;
 
@@ -113,11 +113,39 @@ impl ErrorText {
         (!phrase.is_empty()).then(|| phrase[..phrase.len().min(WORDS_MAX)].join(" "))
     }
 
+    /// The gist of an error that has no known word, as a store's own code has not.
+    pub fn unknown(&self) -> Option<String> {
+        let is_known = |word: &str| {
+            let meaning = word
+                .parse()
+                .map_or_else(|_| Meaning::of(word), Meaning::of_code);
+            (meaning.is_some() || lexicon::is_trouble(word)) && !is_vague(word)
+        };
+        let lists = [ABSENCES, SURROUNDINGS, LOST_ANSWERS, MISMATCHES, REFUSALS];
+        let has_phrase = lists.iter().any(|list| self.first_of(list).is_some());
+        let has_word = self.0.split_whitespace().any(is_known);
+        self.gist().filter(|_| !has_phrase && !has_word)
+    }
+
     /// Whether the text says that a compare-and-set met another value than it expected.
     pub fn is_mismatch(&self) -> bool {
         let is_about_more = self.first_of(SURROUNDINGS).is_some() || self.has("term");
         self.first_of(MISMATCHES).is_some() && !is_about_more
     }
+}
+
+/// Whether an error may mean that a call failed, although its type is `ok`. A read that has data
+/// has succeeded, and so has one whose error says that the key is absent.
+pub(crate) fn may_overrule(f: &str, result: &Value, error: &Value) -> bool {
+    let is_answered = || !result.is_nil() || ErrorText::of(error).absence().is_some();
+    !lexicon::is_no_error(error) && (Usage::of(f) != Some(Usage::Reads) || !is_answered())
+}
+
+/// Whether a word says only that something went wrong.
+pub(super) fn is_vague(word: &str) -> bool {
+    const VAGUE: [&str; 6] = ["fail", "failed", "failure", "err", "error", "exception"];
+    let word = lexicon::plain(word);
+    VAGUE.iter().any(|ending| word.ends_with(ending))
 }
 
 /// Whether a result is a word or a sentence, as the errors that stand in place of a number are.

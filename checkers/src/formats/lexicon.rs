@@ -18,7 +18,7 @@ use crate::history::{OpType, Value};
 pub(super) use answer::Answer;
 pub(crate) use clients::process;
 pub(super) use clients::{is_client, numbered};
-pub(crate) use functions::{Usage, is_removal};
+pub(crate) use functions::{Usage, are_accumulating, is_removal, is_unconditional, may_miss};
 pub(super) use functions::{is_addition, is_answering_write, may_count, names_removal};
 
 /// Normalizes a name by lowercasing it and removing word separators.

@@ -8,8 +8,8 @@ mod text;
 
 use std::borrow::Cow;
 
-use super::hints::{ErrorText, may_be_error};
-use super::lexicon::{Meaning, Role, Usage, count};
+use super::hints::{ErrorText, may_be_error, may_overrule};
+use super::lexicon::{Meaning, Role, Usage, count, is_removal, may_miss};
 use super::names::may_be_client;
 use super::times::Dates;
 use crate::history::{Op, OpType, Value};
@@ -423,7 +423,7 @@ impl Map {
             },
             (OpType::Fail | OpType::Info, Some(error)) => {
                 let exact = self.meaning("error", &word_of(error));
-                let fits = |it: &&str| *it != "absent" || Usage::of(&op.f) == Some(Usage::Reads);
+                let fits = |it: &&str| *it != "absent" || may_miss(&op.f);
                 exact.or_else(|| self.meaning_of_part("error", error).filter(fits))
             }
             _ => None,
@@ -437,13 +437,13 @@ impl Map {
             .any(|entry| entry.word.starts_with(['[', '#']))
     }
 
-    /// The outcome that an entry gives an update which has both the type `ok` and an error.
+    /// The outcome that an entry gives a call which has both the type `ok` and an error.
     fn overrules(&self, op: &Op, error: &Value) -> Option<&str> {
         let exact = self.meaning("error", &word_of(error));
         let said = exact.or_else(|| self.meaning_of_part("error", error));
-        said.filter(|name| {
-            ["fail", "info"].contains(name) && Usage::of(&op.f) != Some(Usage::Reads)
-        })
+        let is_update = Usage::of(&op.f) != Some(Usage::Reads);
+        said.filter(|name| ["fail", "info"].contains(name))
+            .filter(|_| is_update || may_overrule(&op.f, result_in(op), error))
     }
 
     /// Turns the results 1 and 0 into true and false, as the `flag=` entries say. No other count is
@@ -481,9 +481,13 @@ impl Map {
                 op.error = Some(result);
             }
         }
+        let has_missed = meaning == Meaning::Absent && op.kind != OpType::Ok && is_removal(&op.f);
+        if has_missed {
+            *result_in_mut(op) = Value::Bool(false);
+        }
         op.kind = match meaning {
             Meaning::Ok => OpType::Ok,
-            Meaning::Absent if reads => OpType::Ok,
+            Meaning::Absent if reads || has_missed => OpType::Ok,
             Meaning::Absent | Meaning::Fail => OpType::Fail,
             Meaning::No | Meaning::Info | Meaning::Invoke => OpType::Info,
         };

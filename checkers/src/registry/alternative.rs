@@ -28,11 +28,12 @@ impl Choice {
     }
 
     /// Whether an undecided check with this option is reason enough to doubt a violation. Some
-    /// checkers cannot decide a key whose initial value is also written, and final reads may fail.
+    /// checkers cannot decide a key whose initial value is also written, and final reads may fail,
+    /// as may all updates that answer null.
     pub fn may_leave_open(&self) -> bool {
         match self {
             Choice::Init(_) => true,
-            Choice::Map(map) => map.finals().is_some(),
+            Choice::Map(map) => map.finals().is_some() || map.doubts_null(),
             Choice::Independent(_) | Choice::NumbersInText(_) | Choice::Model(_) => false,
         }
     }

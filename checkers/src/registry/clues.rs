@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use super::alternative::{Alternative, Choice};
 use super::answers::is_absence;
 use super::claims::Judged;
-use super::errors::Errors;
+use super::errors::{Errors, is_foreign};
 use super::understand::Understood;
 use crate::formats::hints::{ErrorText, may_be_error};
 use crate::formats::lexicon::{Meaning, Usage, is_removal, plain};
@@ -18,6 +18,7 @@ use crate::formats::map::{result_of, word_of};
 use crate::formats::{Map, Rival, swaps};
 use crate::{Op, OpType, Value};
 pub(super) use absent::may_find_nothing;
+use absent::may_lack_key;
 use flags::Flags;
 use worded::Worded;
 
@@ -164,13 +165,8 @@ impl Clues {
 
     #[inline(never)]
     fn error(&mut self, op: &Op, error: &Value) {
-        // The clients of Jepsen and of faultbench have keywords and lists as errors, and their
-        // tests do not judge a refusal.
-        let is_foreign = match error {
-            Value::Map(members) => matches!(members.first(), Some((Value::Str(_), _))),
-            error => matches!(error, Value::Str(_)),
-        };
-        if !self.has_refused_swap && op.kind == OpType::Fail && is_foreign {
+        // The tests of Jepsen and of faultbench do not judge a refusal.
+        if !self.has_refused_swap && op.kind == OpType::Fail && is_foreign(error) {
             self.swap_failed(op, !is_read(&op.f) && ErrorText::of(error).is_mismatch());
         }
         match is_absence(op) {
@@ -276,8 +272,7 @@ impl Clues {
         }
         understood.notes.extend(self.errors.with_value.clone());
         self.conclude_absent(understood, map, has_init);
-        if may_find_nothing(model) || matches!(model.judged, Judged::Counters | Judged::GrowingSets)
-        {
+        if may_lack_key(model) {
             understood.alternatives.extend(self.errors.as_absences(map));
         }
         understood

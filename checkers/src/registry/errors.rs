@@ -3,7 +3,7 @@
 
 use super::alternative::{Alternative, Choice};
 use crate::formats::Map;
-use crate::formats::hints::{ErrorText, Unclear, may_be_error, shows_value};
+use crate::formats::hints::{ErrorText, Unclear, may_be_error, may_overrule, shows_value};
 use crate::formats::lexicon::{self, Meaning, Usage};
 use crate::formats::map::result_in;
 use crate::{Op, OpType, Value};
@@ -11,6 +11,12 @@ use crate::{Op, OpType, Value};
 #[derive(Debug, Default)]
 pub(super) struct Errors {
     of_reads: Unclear,
+    of_removals: Unclear,
+    /// The errors without a known word: of reads, of removals, and of calls that work whatever
+    /// their key holds.
+    unknown_of_reads: Unclear,
+    unknown_of_removals: Unclear,
+    unknown_of_writes: Unclear,
     of_failed_writes: Unclear,
     of_successes: Unclear,
     /// A note on the first error that seems to show a stored value.
@@ -35,6 +41,12 @@ impl Errors {
         }
         if Usage::of(&op.f) == Some(Usage::Reads) {
             self.of_reads.see(error, ErrorText::absence);
+            self.unknown_of_reads.see(error, ErrorText::unknown);
+        } else if lexicon::is_removal(&op.f) {
+            self.of_removals.see(error, ErrorText::absence);
+            self.unknown_of_removals.see(error, ErrorText::unknown);
+        } else if lexicon::is_unconditional(&op.f) {
+            self.unknown_of_writes.see(error, ErrorText::unknown);
         }
         if op.kind == OpType::Fail && !matches!(&*op.f, "read" | "get") {
             self.of_failed_writes.see(error, ErrorText::lost_answer);
@@ -44,8 +56,8 @@ impl Errors {
     /// Notes the error of a call that succeeded. Jepsen's own, which are keywords, are remarks.
     #[cold]
     pub fn see_success(&mut self, op: &Op, error: &Value) {
-        let is_text = matches!(error, Value::Str(_) | Value::Int(_));
-        if is_text && !lexicon::is_no_error(error) && Usage::of(&op.f) != Some(Usage::Reads) {
+        let is_foreign = matches!(error, Value::Int(_)) || is_foreign(error);
+        if is_foreign && may_overrule(&op.f, result_in(op), error) {
             self.of_successes.see(error, ErrorText::gist);
         }
     }
@@ -74,6 +86,27 @@ impl Errors {
         ))
     }
 
+    /// The reading in which such removals found nothing.
+    pub fn as_missed_keys(&self, map: &Map) -> Option<Alternative> {
+        Some(Alternative::stricter(
+            "whether the error of a removal means that it found nothing",
+            Choice::Map(self.of_removals.entries(map, Meaning::Info)?),
+            Choice::Map(self.of_removals.entries(map, Meaning::Absent)?),
+        ))
+    }
+
+    /// The reading in which reads, or removals, say with an unknown error that they found nothing.
+    /// An error that writes get too is not about the key.
+    pub fn as_coded_absences(&self, of_reads: bool, map: &Map) -> Option<Alternative> {
+        let errors = if of_reads { &self.unknown_of_reads } else { &self.unknown_of_removals };
+        let entries = |meaning| errors.entries_but(&self.unknown_of_writes, map, meaning);
+        Some(Alternative::stricter(
+            "whether an error that no write gets means that the key does not exist",
+            Choice::Map(entries(Meaning::Info)?),
+            Choice::Map(entries(Meaning::Absent)?),
+        ))
+    }
+
     /// The reading in which such writes may have happened.
     pub fn as_lost_answers(&self, map: &Map) -> Option<Alternative> {
         Some(Alternative::milder(
@@ -81,6 +114,14 @@ impl Errors {
             Choice::Map(self.of_failed_writes.entries(map, Meaning::Fail)?),
             Choice::Map(self.of_failed_writes.entries(map, Meaning::Info)?),
         ))
+    }
+}
+
+/// Whether an error is unlike those of Jepsen's and faultbench's clients: keywords and lists.
+pub(super) fn is_foreign(error: &Value) -> bool {
+    match error {
+        Value::Map(members) => matches!(members.first(), Some((Value::Str(_), _))),
+        error => matches!(error, Value::Str(_)),
     }
 }
 

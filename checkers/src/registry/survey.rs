@@ -20,12 +20,12 @@ use super::order::Order;
 use super::understand::{Asked, Understood, understand};
 use super::{errors, replaced, unjudged, words};
 use crate::check::keys;
-use crate::formats::Map;
 use crate::formats::codes::Codes;
 use crate::formats::hints::{has_flag_beside, may_tell_outcome};
-use crate::formats::lexicon::Usage;
+use crate::formats::lexicon::{self, Usage};
 use crate::formats::map::result_of;
 use crate::formats::unused::names_key;
+use crate::formats::{Format, Map};
 use crate::history::value::{MicroF, MicroValue};
 use crate::linearizable::expiring;
 use crate::{Op, OpType, Process, Value};
@@ -318,6 +318,16 @@ impl Survey {
         }
     }
 
+    /// Adds further readings in which an error says that a key is absent. Jepsen's clients have
+    /// interpreted their errors, so its formats have none.
+    #[doc(hidden)]
+    pub fn doubt_errors(&self, understood: &mut Understood, format: &Format, map: &Map) {
+        if !["edn", "jepsen-log", "history-txt"].contains(&format.name) {
+            let readings = self.clues.as_missing_keys(understood.model, map);
+            understood.alternatives.extend(readings);
+        }
+    }
+
     /// Infers how to interpret the events so far. `map` and `has_init` say what else the user has
     /// settled. Fails if no model fits.
     pub fn understand(
@@ -369,7 +379,8 @@ fn may_omit_false(calls: &[&Op]) -> bool {
     })
 }
 
-/// Whether some updates answer null or a code, and others something that no client has sent.
+/// Whether some updates answer null or a code, and others something that no client has sent, or
+/// whether a counter or a set answers null.
 fn may_refuse_with_codes(calls: &[&Op]) -> bool {
     let of_kind = |kind| calls.iter().filter(move |op| op.kind == kind);
     let sent = of_kind(OpType::Invoke).map(|op| clues::payload(&op.value).identity());
@@ -389,7 +400,10 @@ fn may_refuse_with_codes(calls: &[&Op]) -> bool {
             });
         }
     }
-    of_kind(OpType::Invoke).next().is_some() && codes.has_suspects()
+    let has_null_read = codes.has_results
+        && of_kind(OpType::Ok).any(|op| clues::is_read(&op.f) && op.value.is_nil())
+        && lexicon::are_accumulating(calls.iter().map(|op| &*op.f));
+    of_kind(OpType::Invoke).next().is_some() && (codes.has_suspects() || has_null_read)
 }
 
 /// Whether answers may be wrapped: clients send only numbers and plain texts, or an answer has what

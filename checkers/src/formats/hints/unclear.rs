@@ -56,6 +56,12 @@ impl Unclear {
 
     /// The entries that give one meaning to all errors that the user's map leaves open.
     pub fn entries(&self, settled: &Map, meaning: Meaning) -> Option<Map> {
+        self.entries_but(&Unclear::default(), settled, meaning)
+    }
+
+    /// The same for the errors whose hint is not among `others`.
+    pub fn entries_but(&self, others: &Unclear, settled: &Map, meaning: Meaning) -> Option<Map> {
+        let is_own = |own: &&Hinted| others.hinted.iter().all(|other| other.phrase != own.phrase);
         let in_full = |error: &Value| {
             let is_short =
                 |text: &str| text.len() <= NAMED_BYTES_MAX && !text.contains(char::is_control);
@@ -63,7 +69,7 @@ impl Unclear {
             is_word.then(|| word_of(error).into_owned())
         };
         let mut map = Map::default();
-        for Hinted { phrase, errors } in &self.hinted {
+        for Hinted { phrase, errors } in self.hinted.iter().filter(is_own) {
             let open = errors.iter().filter(|error| !settled.explains(error));
             let texts: Option<Vec<String>> = open.map(in_full).collect();
             let texts = texts.filter(|texts| texts.len() <= NAMED_MAX);

@@ -10,7 +10,7 @@ use super::calls::{Call, Calls};
 use super::omitted::{Said, changes_store};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
-use crate::formats::hints::{ErrorText, Unclear};
+use crate::formats::hints::{ErrorText, Unclear, is_vague};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::history::Value;
@@ -117,25 +117,27 @@ pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Op
     })
 }
 
-/// The reading in which an error such as `KeyError` says that a removal has not found its key.
-pub(super) fn of_missed_keys((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
-    let mut errors = Unclear::default();
-    for call in calls
-        .all
-        .iter()
-        .filter(|call| call.outcome == Meaning::Info)
-    {
-        let removes = calls.functions.all[call.f as usize].removes();
-        let row = (call.answered()).filter(|row| removes && !roles.type_decides(table, *row));
-        let found = row.and_then(|row| error_of((table, roles), row));
-        if let Some((_, error)) = found.filter(|(at, _)| roles.of(*at) == Some(Role::Error)) {
-            errors.see(error, ErrorText::absence);
+/// The reading in which an error that no write gets says that a compare-and-set met another value,
+/// or no key.
+pub(super) fn of_declined_swaps((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
+    let (mut of_swaps, mut of_writes) = (Unclear::default(), Unclear::default());
+    let hint = |text: &ErrorText| text.unknown().or_else(|| text.absence().map(str::to_owned));
+    for call in (calls.all.iter()).filter(|call| call.outcome == Meaning::Info) {
+        let function = &calls.functions.all[call.f as usize];
+        let row = (call.answered()).filter(|row| !roles.type_decides(table, *row));
+        let Some((at, error)) = row.and_then(|row| error_of((table, roles), row)) else {
+            continue;
+        };
+        if function.usage == Usage::Swaps && roles.of(at) == Some(Role::Error) {
+            of_swaps.see(error, hint);
+        } else if lexicon::is_unconditional(&function.name) {
+            of_writes.see(error, hint);
         }
     }
     Some(Rival {
-        question: "whether the error of a removal means that it found nothing".to_owned(),
-        this: errors.entries(&table.map, Meaning::Info)?,
-        other: errors.entries(&table.map, Meaning::Absent)?,
+        question: "whether an error that no write gets refuses a compare-and-set".to_owned(),
+        this: of_swaps.entries_but(&of_writes, &table.map, Meaning::Info)?,
+        other: of_swaps.entries_but(&of_writes, &table.map, Meaning::Fail)?,
         is_stricter: true,
     })
 }
@@ -181,8 +183,6 @@ fn is_answer(table: &Table, error: Col) -> bool {
 /// Whether the map or a status gives the record this outcome, by a word that says more than that
 /// something went wrong.
 fn is_stated((table, roles): (&Table, &Roles), row: Row, outcome: Meaning) -> bool {
-    const VAGUE: [&str; 5] = ["fail", "failed", "failure", "err", "error"];
-    let is_vague = |word: &str| VAGUE.iter().any(|ending| plain(word).ends_with(ending));
     let states = |at: Col, value: &Value| {
         let (column, word) = (&table.columns[at], word_of(value));
         if let Some(said) = table.map.meaning(&column.path, &word) {

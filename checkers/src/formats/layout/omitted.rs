@@ -171,6 +171,15 @@ impl File<'_> {
         results.any(|result| !is_zero(&result))
     }
 
+    /// Whether a read has returned anything, if only 0. Events may have a key beside the result.
+    fn has_read(&self, call: usize) -> bool {
+        let has = |role| {
+            let cell = |row| self.roles.cell(self.table, row, role);
+            (self.calls.all[call].answered().and_then(cell)).is_some_and(|found| !found.is_nil())
+        };
+        has(Role::Result) || !self.roles.are_events && has(Role::Value)
+    }
+
     /// The value of a completion, if records are events. `may_echo` lets it repeat the argument.
     fn shared_answer(&self, call: usize, may_echo: bool) -> Option<&Value> {
         let call = &self.calls.all[call];
@@ -409,6 +418,7 @@ impl File<'_> {
         let has_answered = |call: &usize| {
             fields(&[Role::Applied]).any(|at| self.cell(*call, *at).is_some())
                 || self.has_result(&self.calls.all[*call])
+                || function.usage == Usage::Reads && self.has_read(*call)
         };
         let is_refusal = |call: &usize| {
             let has_error = fields(&[Role::Error]).any(|at| self.cell(*call, *at).is_some());

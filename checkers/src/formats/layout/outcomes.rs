@@ -56,7 +56,7 @@ pub(super) fn decide(
         .extend(failures::rivals(fields, calls, &said));
     let readings = [
         failures::of_removals,
-        failures::of_missed_keys,
+        failures::of_declined_swaps,
         failures::of_absent_keys,
     ];
     (guesses.rivals).extend(readings.iter().filter_map(|reading| reading(fields, calls)));
@@ -411,7 +411,8 @@ impl Clues<'_> {
         let reads = function.usage == Usage::Reads;
         let may_miss = reads || function.removes();
         let has_data = has_data((self.table, self.roles), row);
-        let may_be_absent = reads && ErrorText::of(value).absence().is_some();
+        let needs_key = may_miss || function.usage == Usage::Swaps;
+        let may_be_absent = needs_key && ErrorText::of(value).absence().is_some();
         let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
         let table = self.table;
         let refusal = || {

@@ -50,30 +50,49 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
         }
     }
     let mut rivals = codes.rivals(&data.table.map);
-    rivals.extend(of_null_reads(data, calls));
+    rivals.extend(of_null_reads(data, calls, &codes));
+    if may_refuse_everything(data, calls) {
+        rivals.extend(codes.as_always_refused(&data.table.map));
+    }
     rivals
+}
+
+/// What the map says about the calls of a function that answer null.
+fn if_null(data: &Data, f: &Function) -> Option<Meaning> {
+    Meaning::from_name(data.table.map.meaning(f.name_in_map(), "")?)
+}
+
+fn refuses_with_null(data: &Data, f: &Function) -> bool {
+    matches!(if_null(data, f), Some(Meaning::Info | Meaning::Fail))
+}
+
+/// Whether null is the refusal of some function, and no read shows that any update took place.
+fn may_refuse_everything(data: &Data, calls: &Calls) -> bool {
+    let has_data = |call: &Call| {
+        let is_empty = |result: &Value| {
+            let result = result_of(result, data.roles.are_standard);
+            is_zero(result) || result.as_items().is_some_and(<[Value]>::is_empty)
+        };
+        (data.functions[call.f as usize].usage, call.outcome) == (Usage::Reads, Meaning::Ok)
+            && !(data.result(call, &Value::Nil)).is_ok_and(|result| is_empty(&result))
+    };
+    data.functions.iter().any(|f| refuses_with_null(data, f)) && !calls.all.iter().any(has_data)
 }
 
 /// The reading in which a read that answers null was refused, if the map says so of an update,
 /// or if it reads a counter or a set.
-fn of_null_reads(data: &Data, calls: &Calls) -> Option<Rival> {
-    let if_null = |f: &Function| data.table.map.meaning(f.name_in_map(), "");
-    let refuses = |f: &Function| {
-        let outcome = if_null(f).and_then(Meaning::from_name);
-        f.usage != Usage::Reads && matches!(outcome, Some(Meaning::Info | Meaning::Fail))
-    };
-    // The type of Jepsen's events says that the read succeeded.
-    let has_no_null = !data.roles.are_standard
-        && !data.functions.iter().any(|f| f.usage == Usage::Writes)
-        && (data.functions.iter()).any(|f| f.adds() || lexicon::may_count(&f.name));
-    let has_answers = data.roles.are_events || data.roles.has(Role::Result);
+fn of_null_reads(data: &Data, calls: &Calls, codes: &Codes) -> Option<Rival> {
+    let refuses = |f: &Function| f.usage != Usage::Reads && refuses_with_null(data, f);
+    // In Jepsen's own events, whose updates repeat their arguments, the type has the last word.
+    let has_no_null = (!data.roles.are_standard || codes.has_results)
+        && lexicon::are_accumulating(data.functions.iter().map(|f| &*f.name));
     let may_be_refusal = has_no_null || data.functions.iter().any(refuses);
-    if !has_answers || !may_be_refusal || data.table.map.omits_zero(Role::Result) {
+    if !may_be_refusal || data.table.map.omits_zero(Role::Result) {
         return None;
     }
     let is_open = |call: &&Call| {
         let f = &data.functions[call.f as usize];
-        (f.usage, call.outcome, if_null(f)) == (Usage::Reads, Meaning::Ok, None)
+        (f.usage, call.outcome, if_null(data, f)) == (Usage::Reads, Meaning::Ok, None)
             && data
                 .result(call, &Value::Nil)
                 .is_ok_and(|result| result_of(&result, data.roles.are_standard).is_nil())

@@ -73,6 +73,12 @@ pub(in crate::formats) fn may_count(f: &str) -> bool {
     parts.split(' ').any(|part| f.contains(part))
 }
 
+/// Whether these are the functions of a counter or a set, whose value is never nil.
+pub(crate) fn are_accumulating<'f>(mut functions: impl Iterator<Item = &'f str> + Clone) -> bool {
+    !(functions.clone()).any(|f| Usage::of(f) == Some(Usage::Writes))
+        && functions.any(|f| is_addition(f) || may_count(f))
+}
+
 /// Whether a function may add an element to a set.
 pub(in crate::formats) fn is_addition(f: &str) -> bool {
     matches!(f, "add" | "insert")
@@ -80,6 +86,16 @@ pub(in crate::formats) fn is_addition(f: &str) -> bool {
 
 pub(crate) fn is_removal(f: &str) -> bool {
     lists("delete del remove", f)
+}
+
+/// Whether a function may answer that its key does not exist.
+pub(crate) fn may_miss(f: &str) -> bool {
+    Usage::of(f) == Some(Usage::Reads) || is_removal(f)
+}
+
+/// Whether a function works whatever its key holds. Its errors are then not about the data.
+pub(crate) fn is_unconditional(f: &str) -> bool {
+    matches!(Usage::of(f), Some(Usage::Writes | Usage::Updates)) && !is_removal(f)
 }
 
 /// Whether the name of a field is like `deleted` or `num_removed`.

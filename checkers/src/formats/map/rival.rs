@@ -40,6 +40,13 @@ impl Map {
         self.names(Role::Status) || self.names(Role::Error) || self.words.iter().any(is_of_reads)
     }
 
+    /// Whether calls that answer null have unknown outcomes.
+    pub(crate) fn doubts_null(&self) -> bool {
+        let is_doubt =
+            |entry: &Word| entry.word.is_empty() && entry.meaning == Meaning::Info.name();
+        self.words.iter().any(is_doubt)
+    }
+
     /// The entry for the calls of `f` that lack a status.
     pub(in crate::formats) fn of_missing_status(f: &str, path: &str, outcome: Meaning) -> Map {
         Map::of_word(&format!("{f}/{path}"), "", outcome.name())

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Clues, is_read, payload};
 use crate::formats::Map;
 use crate::formats::hints::may_be_error;
-use crate::formats::lexicon::Meaning;
+use crate::formats::lexicon::{Meaning, is_removal};
 use crate::formats::map::word_of;
 use crate::registry::alternative::{Alternative, Choice};
 use crate::registry::answers::{Blanks, spelled};
@@ -19,6 +19,11 @@ const ZERO: Value = Value::Int(0);
 /// Whether the model's reads and removals answer nil when there is nothing.
 pub(in crate::registry) fn may_find_nothing(model: &ModelKind) -> bool {
     model.judged == Judged::Registers || model.name == "kv" || is_container(model)
+}
+
+/// Whether a read of the model may end with an error because its key does not exist.
+pub(super) fn may_lack_key(model: &ModelKind) -> bool {
+    may_find_nothing(model) || matches!(model.judged, Judged::Counters | Judged::GrowingSets)
 }
 
 fn is_container(model: &ModelKind) -> bool {
@@ -53,6 +58,18 @@ impl Clues {
     /// Whether the store has another way to say that it found nothing.
     fn has_found_nothing(&self) -> bool {
         self.has_read_nil || self.absence.is_some()
+    }
+
+    /// The readings in which a removal's error says that its key is absent, and in which an unknown
+    /// error does, if its function has no other way to say so.
+    pub fn as_missing_keys(&self, model: &ModelKind, map: &Map) -> Vec<Alternative> {
+        let of_removals = self.errors.as_missed_keys(map).or_else(|| {
+            let has_missed = self.flags.declining_updates().any(is_removal);
+            (!has_missed).then(|| self.errors.as_coded_absences(false, map))?
+        });
+        let is_open = may_lack_key(model) && !self.has_found_nothing();
+        let of_reads = is_open.then(|| self.errors.as_coded_absences(true, map));
+        Vec::from_iter(of_reads.flatten().into_iter().chain(of_removals))
     }
 
     /// The unknown words that reads returned, although clients write none.
