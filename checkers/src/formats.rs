@@ -52,6 +52,7 @@ mod prefix;
 mod quoted;
 mod reader;
 mod records;
+mod routes;
 mod scan;
 mod scratch;
 pub(crate) mod swaps;

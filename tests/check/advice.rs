@@ -353,11 +353,11 @@ fn read_after(ending: &str) -> String {
 
 #[test]
 fn the_entry_for_a_missing_flag_spares_an_error_that_is_no_refusal() {
-    let history = read_after(r#""error":"link is down""#);
+    let history = read_after(r#""error":"link was lost""#);
     expect(&[], &history, 0, "valid");
     expect(&["--map", "txn:=fail"], &history, 0, "valid");
     expect(
-        &["--map", "error:link is down=fail"],
+        &["--map", "error:link was lost=fail"],
         &history,
         1,
         "Dirty read",

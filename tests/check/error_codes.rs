@@ -103,7 +103,7 @@ fn an_error_that_no_write_gets_may_say_that_the_key_is_absent() {
 }
 
 #[test]
-fn an_error_that_no_write_gets_may_refuse_a_swap() {
+fn an_unknown_error_may_refuse_a_swap() {
     let history = [put("a1"), ("cas", json!(["a1", "a2"]), None), get("a2")];
     for (error, name) in errors()
         .into_iter()

@@ -242,8 +242,8 @@ fn an_error_that_is_named_after_its_call_is_no_value() {
         (r#""lost""#, 0),
         (r#""rejected""#, 2),
         ("409", 2),
-        ("null", 0),
-        (r#"{"code":1}"#, 0),
+        ("null", 2),
+        (r#"{"code":1}"#, 2),
     ] {
         let put = format!(r#"{{"PutErr":{reason}}}"#);
         for (got, exit) in [("3", 0), ("4", if_read), ("5", 1)] {
@@ -261,7 +261,12 @@ fn an_error_that_is_named_after_its_call_is_no_value() {
         [r#"{"Add":2}"#, r#"{"AddErr":"missing"}"#],
         [r#""Read""#, r#"{"ReadOk":[1,2]}"#],
     ]);
-    expect(&[], &set, 0, "valid");
+    expect(
+        &[],
+        &set,
+        2,
+        "valid with --map 'error:*add err missing*=info'",
+    );
     let full = history(r#"{"PutErr":"full"}"#, "4");
     for map in [
         "error:PutErr=fail",

@@ -16,7 +16,7 @@ const ABSENCES: &str = "not found,notfound,404,nil,null,none,missing,absent,no s
 /// What else may be missing.
 const SURROUNDINGS: &str = "leader,primary,quorum,route,peer,connection,session,region,keyspace,\
                             method,pointer,such host,host not,empty reply,empty response,timeout,\
-                            timed out,deadline";
+                            timed out,deadline,redirect,redirected";
 const LOST_ANSWERS: &str = "timeout,timed out,timedout,time out,etimedout,deadline,canceled,\
                             cancelled,interrupted,reset,econnreset,broken pipe,epipe,eof,closed,\
                             hang up,lost,loss,disconnected,no response,no reply,unknown,\
@@ -116,15 +116,24 @@ impl ErrorText {
     /// The gist of an error that has no known word, as a store's own code has not.
     pub fn unknown(&self) -> Option<String> {
         let is_known = |word: &str| {
-            let meaning = word
-                .parse()
-                .map_or_else(|_| Meaning::of(word), Meaning::of_code);
-            (meaning.is_some() || lexicon::is_trouble(word)) && !is_vague(word)
+            (meaning_of(word).is_some() || lexicon::is_trouble(word)) && !is_vague(word)
         };
         let lists = [ABSENCES, SURROUNDINGS, LOST_ANSWERS, MISMATCHES, REFUSALS];
         let has_phrase = lists.iter().any(|list| self.first_of(list).is_some());
         let has_word = self.0.split_whitespace().any(is_known);
         self.gist().filter(|_| !has_phrase && !has_word)
+    }
+
+    /// The words of an error that may be a refusal: it says more than that something went wrong,
+    /// and neither that the outcome is unknown, nor that the connection failed.
+    pub fn possible_refusal(&self) -> Option<String> {
+        let words = || self.0.split_whitespace().filter(|word| !is_vague(word));
+        let is_open = self.lost_answer().is_some()
+            || self.has("connection")
+            || words().all(|word| meaning_of(word) == Some(Meaning::Info))
+            || words().any(|word| Meaning::of(word) == Some(Meaning::Info));
+        let known = self.refusal().map(str::to_owned);
+        known.or_else(|| self.gist().filter(|_| !is_open))
     }
 
     /// Whether the text says that a compare-and-set met another value than it expected.
@@ -139,6 +148,12 @@ impl ErrorText {
 pub(crate) fn may_overrule(f: &str, result: &Value, error: &Value) -> bool {
     let is_answered = || !result.is_nil() || ErrorText::of(error).absence().is_some();
     !lexicon::is_no_error(error) && (Usage::of(f) != Some(Usage::Reads) || !is_answered())
+}
+
+/// The usual meaning of a word or of an HTTP code.
+pub(super) fn meaning_of(word: &str) -> Option<Meaning> {
+    word.parse()
+        .map_or_else(|_| Meaning::of(word), Meaning::of_code)
 }
 
 /// Whether a word says only that something went wrong.

@@ -218,6 +218,7 @@ impl Layout {
         let mut calls = Calls::find((&table, &mut roles), options.lenient, guesses)?;
         arguments::unwrap(&mut table, &roles, &calls);
         keys::find_repeated((&table, &mut roles), &calls);
+        roles.routes = keys::routes((&table, &roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use crate::Value;
+use crate::formats::hints::ErrorText;
 use crate::formats::map::entry_for;
 use crate::formats::{Map, Rival};
 
@@ -76,10 +77,16 @@ impl Alternative {
                 open.push(result);
             }
         }
-        let question = format!(
+        let mut question = format!(
             "whether the result {:.80} is an error",
             open.first()?.to_string()
         );
+        if open
+            .iter()
+            .any(|result| ErrorText::of(result).absence().is_some())
+        {
+            question += " (use `absent` in place of `info` for a missing key)";
+        }
         let [this, other] = ["value", "info"].map(|meaning| {
             let mut map = Map::default();
             for result in &open {

@@ -260,10 +260,14 @@ impl Echoes {
             index, value, f, ..
         } = habits.find_map(|it| it.breach(understood))?;
         let answer = value.to_string();
+        let flag = Map::of_flag(f).option();
+        let as_flag = matches!(value, Value::Int(0 | 1))
+            .then(|| format!(", or {flag} if they say whether it changed anything"));
         Some(format!(
             "the `{f}` of operation {index} answered {answer:.60}, instead of repeating its \
-             argument; pass {} if its responses mean nothing",
-            Map::of_void(f).option()
+             argument; pass {} if its responses mean nothing{}",
+            Map::of_void(f).option(),
+            as_flag.unwrap_or_default()
         ))
     }
 }

@@ -9,6 +9,7 @@ use super::locks::Locks;
 use super::models::{ModelKind, model_named};
 use super::quoted_numbers::{numbers, unquote_keys};
 use super::totals::{self, Pairs};
+use crate::formats::map::{result_in, result_in_mut};
 use crate::formats::{lexicon, plain_name, swaps};
 use crate::history::events::HISTORY;
 use crate::{Op, OpType, Process, Value};
@@ -129,6 +130,11 @@ impl Words {
             totals.say(&mut op);
         }
         if let Some((_, ours)) = self.functions.iter().find(|(theirs, _)| *theirs == *op.f) {
+            // A removal that has not found its key has replaced nothing.
+            let has_missed = lexicon::is_removal(&op.f) && *result_in(&op) == Value::Bool(false);
+            if has_missed && ours.name == "get-and-set" {
+                *result_in_mut(&mut op) = Value::Nil;
+            }
             op.f = Cow::Borrowed(ours.name);
             if ours.is_negative && op.kind == OpType::Invoke {
                 op.value = negative(op.value);

@@ -13,8 +13,8 @@ use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
-use crate::formats::swaps;
 use crate::formats::unused::is_words;
+use crate::formats::{routes, swaps};
 use crate::history::Value;
 
 pub(super) struct Data<'a> {
@@ -123,13 +123,20 @@ impl Data<'_> {
         Ok(found.map(|(_, value)| value.into_owned()))
     }
 
+    fn part_of_key(&self, row: Row, column: Col) -> Option<Value> {
+        let part = self.table.whole(row, column)?;
+        let route = (part.as_name()).filter(|_| self.roles.routes.contains(&column));
+        let key = route.map(|route| Value::str(&routes::key_in(route)));
+        Some(key.unwrap_or_else(|| part.into_owned()))
+    }
+
     /// Several fields, such as a table and a row, make one key. A repeated key counts once.
     pub fn key(&self, call: &Call) -> Settled<Option<Value>> {
         let of_row = |row| {
             let parts = self.roles.all(Role::Key).iter();
             let mut parts: Vec<Value> = parts
                 .filter(|at| !self.roles.repeated_keys.contains(at))
-                .filter_map(|at| Some(self.table.whole(row, *at)?.into_owned()))
+                .filter_map(|at| self.part_of_key(row, *at))
                 .filter(|part| part.as_name() != Some(""))
                 .collect();
             if parts.len() > 1 { Some(Value::List(parts)) } else { parts.pop() }
@@ -176,6 +183,8 @@ impl Data<'_> {
             (Usage::Swaps, .., Some(Value::List(pair))) if self.roles.are_standard => {
                 Value::List(pair)
             }
+            // The first of two positional arguments is the value of a write.
+            (Usage::Swaps, None, Some(new), Some(old)) if !knows_old => Value::List(vec![old, new]),
             (Usage::Swaps, old, new, value) => {
                 let old = old.map(|(_, old)| old.into_owned());
                 let new = new.filter(|new| !is_zero(new) || value.is_none()).or(value);
@@ -199,6 +208,7 @@ impl Data<'_> {
                     Map::of_field(Role::Ignore, path),
                     Map::of_word("f", f, "cas"),
                     Map::of_field(Role::Result, path),
+                    Map::of_field(Role::Value, path),
                 ];
                 let words = [&*found, "it only in a compare-and-set"];
                 return Err(Refusal::of(self.table, row, words, choices));

@@ -10,7 +10,7 @@ use super::calls::{Call, Calls};
 use super::omitted::{Said, changes_store};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
-use crate::formats::hints::{ErrorText, Unclear, is_vague};
+use crate::formats::hints::{ErrorText, Unclear, is_vague, meaning_of};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, plain};
 use crate::formats::map::{ANY, Map, Rival, word_of};
 use crate::history::Value;
@@ -31,14 +31,41 @@ pub(super) fn error_of<'t>(
     errors.find(|(_, error)| !lexicon::is_no_error(error))
 }
 
-/// A status or a result such as `NOT_LEADER` or 307, which says that no value was compared.
+/// The statuses with which plain writes have failed, as far as they name a cause.
+pub(super) fn of_writes((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<(Col, Value)> {
+    let has_failed = |call: &&Call| {
+        call.outcome == Meaning::Fail && calls.functions.all[call.f as usize].usage == Usage::Writes
+    };
+    let mut causes = Vec::new();
+    for at in roles.all(Role::Status) {
+        let column = &table.columns[*at];
+        let is_cause = |status: &&Value| {
+            let mut rows = calls
+                .all
+                .iter()
+                .filter(has_failed)
+                .filter_map(Call::answered);
+            table.map.meaning(&column.path, &word_of(status)) == Some(Meaning::Fail.name())
+                && lexicon::flag(&column.name).is_none()
+                && meaning_of(&word_of(status)).is_none()
+                && rows.any(|row| table.cell(row, *at) == Some(status))
+        };
+        causes.extend((column.words.iter().filter(is_cause)).map(|status| (*at, status.clone())));
+    }
+    causes
+}
+
+/// A status or a result such as `NOT_LEADER` or 307, or one that writes get too, which says that no
+/// value was compared.
 pub(super) fn other_cause<'t>((table, roles): (&'t Table, &Roles), row: Row) -> Option<&'t Value> {
     let cells = |role| (roles.all(role).iter()).filter_map(move |at| table.cell(row, *at));
     let is_about_server =
         |code: &&Value| matches!(code, Value::Int(300..=399 | 408 | 421 | 429..=599));
     let mut words = cells(Role::Status).chain(cells(Role::Result));
     let word = words.find(|word| ErrorText::of(word).names_surroundings());
+    let shared = |(at, cause): &(Col, Value)| table.cell(row, *at).filter(|own| *own == cause);
     word.or_else(|| cells(Role::Status).find(is_about_server))
+        .or_else(|| roles.causes.iter().find_map(shared))
 }
 
 /// The readings in which a failure took effect, and in which an error had none.
@@ -59,12 +86,12 @@ pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Sa
             continue;
         }
         match call.outcome {
-            Meaning::Fail if meaning_of(error) == Some(Meaning::Fail) => {}
+            Meaning::Fail if meaning_of(&word_of(error)) == Some(Meaning::Fail) => {}
             Meaning::Fail => failures.see(error, unknown_cause),
             _ if is_answer(table, at) || lexicon::truth(error) == Some(true) => {
                 answers.insert(&table.columns[at].path);
             }
-            _ => refusals.see(error, ErrorText::refusal),
+            _ => refusals.see(error, ErrorText::possible_refusal),
         }
     }
     let of_errors = |errors: &Unclear, question: &str, [this, other]: [Meaning; 2]| {
@@ -87,6 +114,35 @@ pub(super) fn rivals((table, roles): (&Table, &Roles), calls: &Calls, said: &[Sa
     let refused = of_errors(&refusals, refused, [Meaning::Info, Meaning::Fail]);
     let of_fields = answers.into_iter().map(of_field);
     failed.into_iter().chain(refused).chain(of_fields).collect()
+}
+
+/// The reading in which a code such as HTTP's 503 is a refusal, if its text names the leader.
+pub(super) fn of_followers((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
+    let is_of_follower = |text: &Value| {
+        let words = ErrorText::of(text);
+        words.has("leader") && words.possible_refusal().is_some() && !table.map.explains(text)
+    };
+    let is_open = |call: &&Call| {
+        call.outcome == Meaning::Info && changes_store(&calls.functions.all[call.f as usize])
+    };
+    let mut rows = calls.all.iter().filter(is_open).filter_map(Call::answered);
+    rows.find_map(|row| {
+        let error = error_of((table, roles), row).map(|(_, error)| error);
+        let text = error.or_else(|| roles.cell(table, row, Role::Result))?;
+        let is_code = |(at, code): &(Col, &Value)| {
+            roles.of(*at) == Some(Role::Status)
+                && code.as_int().and_then(Meaning::of_code) == Some(Meaning::Info)
+        };
+        let (at, code) = table.cells(row).find(is_code)?;
+        let (path, code) = (&table.columns[at].path, word_of(code));
+        let is_settled = table.map.meaning(path, &code).is_some() || roles.type_decides(table, row);
+        (!is_settled && is_of_follower(text)).then(|| Rival {
+            question: format!("whether the status {code} means that a follower refused the call"),
+            this: Map::of_word(path, &code, Meaning::Info.name()),
+            other: Map::of_word(path, &code, Meaning::Fail.name()),
+            is_stricter: true,
+        })
+    })
 }
 
 /// The reading in which a flag such as `success`, which only removals and other updates have, says
@@ -117,31 +173,6 @@ pub(super) fn of_removals((table, roles): (&Table, &Roles), calls: &Calls) -> Op
     })
 }
 
-/// The reading in which an error that no write gets says that a compare-and-set met another value,
-/// or no key.
-pub(super) fn of_declined_swaps((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
-    let (mut of_swaps, mut of_writes) = (Unclear::default(), Unclear::default());
-    let hint = |text: &ErrorText| text.unknown().or_else(|| text.absence().map(str::to_owned));
-    for call in (calls.all.iter()).filter(|call| call.outcome == Meaning::Info) {
-        let function = &calls.functions.all[call.f as usize];
-        let row = (call.answered()).filter(|row| !roles.type_decides(table, *row));
-        let Some((at, error)) = row.and_then(|row| error_of((table, roles), row)) else {
-            continue;
-        };
-        if function.usage == Usage::Swaps && roles.of(at) == Some(Role::Error) {
-            of_swaps.see(error, hint);
-        } else if lexicon::is_unconditional(&function.name) {
-            of_writes.see(error, hint);
-        }
-    }
-    Some(Rival {
-        question: "whether an error that no write gets refuses a compare-and-set".to_owned(),
-        this: of_swaps.entries_but(&of_writes, &table.map, Meaning::Info)?,
-        other: of_swaps.entries_but(&of_writes, &table.map, Meaning::Fail)?,
-        is_stricter: true,
-    })
-}
-
 /// The reading in which a compare-and-set that has not found its key counts as a read of nil.
 pub(super) fn of_absent_keys((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Rival> {
     let absent = calls
@@ -168,12 +199,6 @@ fn unknown_cause(error: &ErrorText) -> Option<String> {
     error.gist().filter(|_| !is_known)
 }
 
-fn meaning_of(value: &Value) -> Option<Meaning> {
-    let word = word_of(value);
-    word.parse()
-        .map_or_else(|_| Meaning::of(&word), Meaning::of_code)
-}
-
 /// Whether an error is inside a response, as in Rust's `Ok(Err(current))`.
 fn is_answer(table: &Table, error: Col) -> bool {
     let mut around = table.lineage(error).skip(1);
@@ -193,7 +218,7 @@ fn is_stated((table, roles): (&Table, &Roles), row: Row, outcome: Meaning) -> bo
             (Some([yes, _]), Some(false)) => yes == Meaning::Info && outcome == Meaning::Fail,
             _ if roles.of(at) == Some(Role::Type) && word == outcome.name() => true,
             _ if outcome == Meaning::Fail && ErrorText::of(value).refusal().is_some() => true,
-            _ => meaning_of(value) == Some(outcome) && !is_vague(&word),
+            _ => meaning_of(&word) == Some(outcome) && !is_vague(&word),
         }
     };
     let fields = [Role::Type, Role::Status, Role::Result].into_iter();

@@ -9,6 +9,7 @@ use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, word_of};
+use crate::formats::routes::is_route;
 use crate::history::Value;
 
 fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = &'a Value> {
@@ -97,7 +98,9 @@ fn is_in_copy((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool 
     let is_original = |other: &Col| {
         let has_same = |call: &Call| {
             let mut keys = cells(table, call, at).filter(|key| !is_zero(key));
-            keys.all(|key| has_key(table, call, &[*other], key))
+            // A response may spell the key as a path.
+            let is_path = |key| cells(table, call, *other).any(|own| names(key, own));
+            keys.all(|key| has_key(table, call, &[*other], key) || is_path(key))
         };
         let [own, original] = [at, *other].map(|at| &table.columns[at]);
         own.name == original.name
@@ -105,6 +108,15 @@ fn is_in_copy((table, roles): (&Table, &Roles), calls: &Calls, at: Col) -> bool 
             && calls.all.iter().all(has_same)
     };
     !table.map.names(Role::Key) && roles.all(Role::Key).iter().any(is_original)
+}
+
+/// Whether some calls have both fields, and always the same value in them.
+fn repeats(table: &Table, calls: &Calls, fields: [Col; 2]) -> bool {
+    let are_equal = |call: &Call| {
+        let [one, other] = fields.map(|at| cells(table, call, at).next());
+        Some(one? == other?)
+    };
+    calls.all.iter().filter_map(are_equal).min() == Some(true)
 }
 
 /// Takes the fields of responses out of the key, if the requests have one. Those that mostly repeat
@@ -119,9 +131,10 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
         let (beside, others): (Vec<Col>, Vec<Col>) =
             roles.all(Role::Value).iter().copied().partition(is_beside);
         if !others.is_empty() && !table.map.names(Role::Value) {
-            beside
+            let news = beside
                 .into_iter()
-                .for_each(|at| roles.give(at, Role::Result));
+                .filter(|at| !repeats(table, calls, [*at, others[0]]));
+            news.for_each(|at| roles.give(at, Role::Result));
         }
     }
     let is_in_answer = |at: &Col| is_in_answer(table, *at);
@@ -159,6 +172,24 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
             _ => {}
         }
     }
+}
+
+/// The fields of the key in which all calls of some function have a route. One that is named like a
+/// key may hold URLs as data.
+pub(super) fn routes((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<Col> {
+    let has_routes = |at: &Col| {
+        let mut by_function = FxHashMap::default();
+        for call in &calls.all {
+            let f = &calls.functions.all[call.f as usize].name;
+            for text in cells(table, call, *at).filter_map(Value::as_name) {
+                *by_function.entry(call.f).or_insert(true) &= is_route(text, f);
+            }
+        }
+        by_function.into_values().any(|are_routes| are_routes)
+    };
+    let fields = roles.all(Role::Key).iter().copied();
+    let fields = fields.filter(|at| !Role::Key.fits(&table.columns[*at].name));
+    fields.filter(has_routes).collect()
 }
 
 /// The part of a response that shows it to be for another key.

@@ -201,7 +201,10 @@ fn watch(
     records.sort_unstable_by_key(|(row, _)| *row);
     for (row, call) in records {
         let f = &calls.functions.all[call.f as usize].name;
-        let result = (call.answered() == Some(row) && call.outcome == Meaning::Ok).then(|| {
+        // The false that the map takes for a missing key may come with a refusal too.
+        let has_succeeded = call.outcome == Meaning::Ok
+            || call.outcome == Meaning::Absent && table.map.if_false(f) == Some(Meaning::Absent);
+        let result = (call.answered() == Some(row) && has_succeeded).then(|| {
             let steps = data.argument(call).ok().filter(|_| f == "txn");
             data.result(call, &steps.unwrap_or_default())
                 .unwrap_or_default()

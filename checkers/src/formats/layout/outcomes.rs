@@ -3,6 +3,8 @@
 //! Only an explicit failure becomes `fail`. Any other sign of trouble becomes `info`, which cannot
 //! cause a false violation. A word that could also mean success is refused.
 
+mod unlisted;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::{Call, Calls};
@@ -15,7 +17,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use super::voids::plain_answer;
-use crate::formats::hints::ErrorText;
+use crate::formats::hints::{ErrorText, meaning_of};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{ANY, CREATED, Map, Rival, result_of, word_of};
 use crate::formats::swaps;
@@ -50,13 +52,14 @@ pub(super) fn decide(
         }
     }
     omitted::settle((table, roles), calls, &mut said, guesses);
+    roles.causes = failures::of_writes((table, roles), calls);
     let fields = (table, &*roles);
     guesses
         .rivals
         .extend(failures::rivals(fields, calls, &said));
     let readings = [
+        failures::of_followers,
         failures::of_removals,
-        failures::of_declined_swaps,
         failures::of_absent_keys,
     ];
     (guesses.rivals).extend(readings.iter().filter_map(|reading| reading(fields, calls)));
@@ -120,7 +123,8 @@ impl Clues<'_> {
             if meaning == Some(Meaning::Ok) {
                 self.successes.insert((*column, call.f));
                 self.has_other_absence |= usage == Usage::Reads
-                    && lexicon::flag(&table.columns[*column].name).is_some()
+                    && lexicon::flag(&table.columns[*column].name)
+                        .is_some_and(|[yes, _]| yes == Meaning::Ok)
                     && !has_data((table, roles), row);
             }
         }
@@ -325,8 +329,14 @@ impl Clues<'_> {
             .if_false(&self.functions[call.f as usize].name)
         {
             let message = failures::error_of((self.table, self.roles), row);
+            let (table, statuses) = (self.table, self.roles.all(Role::Status));
+            let is_failure = |other: &Col| {
+                let meaning = (table.cell(row, *other)).and_then(|word| self.meaning(*other, word));
+                matches!(meaning, Some(Meaning::Fail | Meaning::Info))
+            };
             let has_other_cause = said == Meaning::Absent
-                && message.is_some_and(|(_, text)| ErrorText::of(text).names_surroundings());
+                && (message.is_some_and(|(_, text)| ErrorText::of(text).names_surroundings())
+                    || statuses.iter().any(is_failure));
             return Ok(if has_other_cause { Meaning::Info } else { said });
         }
         if self.said(at, &word).is_some() {
@@ -393,76 +403,12 @@ impl Clues<'_> {
             }
         }
     }
-
-    /// An unlisted status is an unknown outcome, if the function's word for success is another.
-    fn unlisted(
-        &mut self,
-        call: &Call,
-        (row, at): (Row, Col),
-        value: &Value,
-        is_troubled: bool,
-    ) -> Settled<Meaning> {
-        let (path, word) = (&self.table.columns[at].path, word_of(value));
-        let entry = |meaning| Map::of_word(path, &word, meaning);
-        if is_troubled || self.roles.type_decides(self.table, row) && !lexicon::is_trouble(&word) {
-            return Ok(Meaning::Ok);
-        }
-        let function = &self.functions[call.f as usize];
-        let reads = function.usage == Usage::Reads;
-        let may_miss = reads || function.removes();
-        let has_data = has_data((self.table, self.roles), row);
-        let needs_key = may_miss || function.usage == Usage::Swaps;
-        let may_be_absent = needs_key && ErrorText::of(value).absence().is_some();
-        let is_trouble = lexicon::is_trouble(&word) && !may_be_absent;
-        let table = self.table;
-        let refusal = || {
-            let found = format!("the status `{word:.60}` in `{path}`");
-            let creation = (function.usage == Usage::Writes).then_some(CREATED);
-            let choices = ["ok", "fail", "info", "absent"]
-                .into_iter()
-                .chain(creation)
-                .map(entry);
-            Refusal::of(table, row, [&found, "a known status"], choices)
-        };
-        if !is_trouble && (!self.successes.contains(&(at, call.f)) || reads && has_data) {
-            return Err(refusal());
-        }
-        self.guesses.word(path, &word, "info");
-        if is_trouble {
-            return Ok(Meaning::Info);
-        }
-        for other in ["fail", "absent"]
-            .map(entry)
-            .into_iter()
-            .take(1 + usize::from(may_miss))
-        {
-            if self.guesses.rivals.iter().any(|rival| rival.other == other) {
-                continue;
-            }
-            if self.guesses.rivals.len() >= RIVALS_MAX {
-                return Err(refusal());
-            }
-            let third = entry(if other == entry("fail") { "absent" } else { "fail" }).option();
-            let third =
-                if may_miss { format!(" (it could also be {third})") } else { String::new() };
-            self.guesses.rivals.push(Rival {
-                question: format!("what the status `{word:.60}` means{third}"),
-                this: entry("info"),
-                other,
-                is_stricter: true,
-            });
-        }
-        Ok(Meaning::Info)
-    }
 }
 
 pub(super) fn has_data((table, roles): (&Table, &Roles), row: Row) -> bool {
     let mut data = [Role::Result, Role::Value].into_iter();
     data.any(|role| roles.cell(table, row, role).is_some_and(|it| !is_zero(it)))
 }
-
-/// Each rival reading costs another check of the history.
-const RIVALS_MAX: usize = 8;
 
 /// The usual meaning of a value in the status field `name`.
 fn usual(name: &str, value: &Value) -> Option<Meaning> {
@@ -472,10 +418,6 @@ fn usual(name: &str, value: &Value) -> Option<Meaning> {
         (_, Value::Int(0)) if ["code", "rc"].contains(&&*plain(name)) => Some(Meaning::Ok),
         (_, Value::Int(code)) => Meaning::of_code(*code),
         (_, Value::Bool(_)) => None,
-        _ => {
-            let word = word_of(value);
-            word.parse()
-                .map_or_else(|_| Meaning::of(&word), Meaning::of_code)
-        }
+        _ => meaning_of(&word_of(value)),
     }
 }

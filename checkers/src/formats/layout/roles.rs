@@ -50,6 +50,10 @@ pub(super) struct Roles {
     value_is_asked: bool,
     /// The fields of answers that only repeat the key.
     pub repeated_keys: Vec<Col>,
+    /// The fields of the key that hold the routes of requests.
+    pub routes: Vec<Col>,
+    /// The store's own statuses with which writes have failed.
+    pub causes: Vec<(Col, Value)>,
 }
 
 impl Roles {
@@ -61,6 +65,8 @@ impl Roles {
             are_events: false,
             value_is_asked: false,
             repeated_keys: Vec::new(),
+            routes: Vec::new(),
+            causes: Vec::new(),
             are_standard: ["type", "process", "f"].into_iter().all(is_there),
         };
         roles.follow_map(table)?;

@@ -7,6 +7,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 use super::omissions::Omissions;
 use super::{Event, Unused, is_sentence, is_words, names_node};
 use crate::formats::lexicon::{self, Role};
+use crate::formats::routes;
 use crate::history::Value;
 
 /// The most different values of one field that are remembered.
@@ -118,6 +119,9 @@ impl Requests {
     /// Returns whether the event is a completion that repeats the value of its invocation. A
     /// request has its number among those of its client.
     pub fn see(&mut self, event: Event, request: Option<usize>, value: &Value) -> bool {
+        let route = value.as_name().and_then(routes::after_host);
+        let key = route.map(|route| Value::str(&routes::key_in(route)));
+        let value = key.as_ref().unwrap_or(value);
         if self.has_other_meaning {
             let may_be_key = is_name(value)
                 || matches!(value, Value::Int(_) | Value::Bool(_))

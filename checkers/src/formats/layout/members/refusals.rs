@@ -174,8 +174,17 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
         other.add(&entry(ANY));
     }
     let role = data.role_of(path).filter(|role| *role == Role::Applied);
+    let may_decline = |(member, _): &(&Member, Groups)| {
+        member.is_mostly_flags()
+            && (member.function.usage == Usage::Swaps || member.function.removes())
+    };
+    let is_flag = role.is_none() && !lexicon::is_trouble(path) && members.iter().any(may_decline);
+    let as_flag = Map::of_field(Role::Applied, path).option();
+    let third = if is_flag { format!(" (it could also be {as_flag})") } else { String::new() };
     Rival {
-        question: format!("whether `{path}` says that an operation was refused{IF_NO_EFFECT}"),
+        question: format!(
+            "whether `{path}` says that an operation was refused{IF_NO_EFFECT}{third}"
+        ),
         this: Map::of_field(role.unwrap_or(Role::Ignore), path),
         other,
         is_stricter: false,
