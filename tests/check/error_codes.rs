@@ -130,7 +130,7 @@ fn other_errors_raise_no_question() {
 }
 
 #[test]
-fn the_errors_in_edn_raise_no_question() {
+fn in_edn_only_the_errors_of_whole_calls_raise_a_question() {
     let history = r#"{:type :invoke, :process 0, :f :write, :value 1}
         {:type :ok, :process 0, :f :write, :value 1}
         {:type :invoke, :process 0, :f :read, :value nil}
@@ -138,6 +138,15 @@ fn the_errors_in_edn_raise_no_question() {
         {:type :invoke, :process 0, :f :read, :value nil}
         {:type :ok, :process 0, :f :read, :value 1}"#;
     expect(&[], history, 0, "valid");
+    let records = r#"{:client 0, :op :put, :value 1, :start 1, :end 2}
+        {:client 0, :op :delete, :errno "KeyError", :start 3, :end 4}"#;
+    let read = "{:client 0, :op :get, :result 1, :start 5, :end 6}";
+    expect(
+        &[],
+        &format!("{records}\n{read}"),
+        2,
+        "error:KeyError=absent",
+    );
 }
 
 #[test]

@@ -20,6 +20,11 @@ fn valid_does_not_rest_on_a_refused_write() {
     let (no_error, ok, code) = (r#""error":null"#, r#""status":"ok""#, r#""status":200"#);
     for (success, refusal, entry) in [
         (no_error, r#""error":"not leader""#, "error:not leader"),
+        (
+            no_error,
+            r#""error":"lost, not leader""#,
+            "error:lost\\, not leader",
+        ),
         (no_error, r#""error":1003"#, "error:1003"),
         (no_error, r#""error":{"Forward":2}"#, "error:*forward 2*"),
         (ok, r#""status":"NOT_LEADER""#, "status:NOT_LEADER"),

@@ -36,6 +36,28 @@ fn a_route_may_hold_the_key() {
 }
 
 #[test]
+fn a_url_beside_the_key_or_without_one_is_harmless() {
+    let made = [("put", "x"), ("put", "y"), ("get", "x"), ("get", "y")].repeat(4);
+    for fields in [
+        r#""url":"http://n1/kv/F","value":1"#,
+        r#""url":"http://n1/kv/G","value":1"#,
+        r#""url":"http://n1/kv/F","key":"K","value":"K""#,
+        r#""url":"http://n1/F/K","key":"K","value":"K""#,
+    ] {
+        let text = history(made.iter().map(|(f, key)| {
+            format!(
+                r#""op":"{f}",{}"#,
+                fields
+                    .replace('G', if *f == "put" { "write" } else { "read" })
+                    .replace('F', f)
+                    .replace('K', key)
+            )
+        }));
+        expect(&[], &text, 0, "valid");
+    }
+}
+
+#[test]
 fn a_key_may_be_a_url() {
     let made = [("put", "a", 1), ("put", "b", 2), ("get", "a", 1)];
     let text = history(made.map(|(f, host, value)| {

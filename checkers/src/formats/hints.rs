@@ -133,7 +133,10 @@ impl ErrorText {
             || words().all(|word| meaning_of(word) == Some(Meaning::Info))
             || words().any(|word| Meaning::of(word) == Some(Meaning::Info));
         let known = self.refusal().map(str::to_owned);
-        known.or_else(|| self.gist().filter(|_| !is_open))
+        // What a follower has lost may be its leadership, and not the response.
+        let is_of_follower =
+            self.lost_answer() == Some("lost") && self.has("not") && self.has("leader");
+        known.or_else(|| self.gist().filter(|_| !is_open || is_of_follower))
     }
 
     /// Whether the text says that a compare-and-set met another value than it expected.

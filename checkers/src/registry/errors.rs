@@ -39,14 +39,17 @@ impl Errors {
                 op.index
             ));
         }
-        if Usage::of(&op.f) == Some(Usage::Reads) {
+        let unknown = if Usage::of(&op.f) == Some(Usage::Reads) {
             self.of_reads.see(error, ErrorText::absence);
-            self.unknown_of_reads.see(error, ErrorText::unknown);
+            Some(&mut self.unknown_of_reads)
         } else if lexicon::is_removal(&op.f) {
             self.of_removals.see(error, ErrorText::absence);
-            self.unknown_of_removals.see(error, ErrorText::unknown);
-        } else if lexicon::is_unconditional(&op.f) {
-            self.unknown_of_writes.see(error, ErrorText::unknown);
+            Some(&mut self.unknown_of_removals)
+        } else {
+            lexicon::is_unconditional(&op.f).then_some(&mut self.unknown_of_writes)
+        };
+        if let Some(unknown) = unknown.filter(|_| is_foreign(error)) {
+            unknown.see(error, ErrorText::unknown);
         }
         if op.kind == OpType::Fail && !matches!(&*op.f, "read" | "get") {
             self.of_failed_writes.see(error, ErrorText::lost_answer);
@@ -56,8 +59,7 @@ impl Errors {
     /// Notes the error of a call that succeeded. Jepsen's own, which are keywords, are remarks.
     #[cold]
     pub fn see_success(&mut self, op: &Op, error: &Value) {
-        let is_foreign = matches!(error, Value::Int(_)) || is_foreign(error);
-        if is_foreign && may_overrule(&op.f, result_in(op), error) {
+        if is_foreign(error) && may_overrule(&op.f, result_in(op), error) {
             self.of_successes.see(error, ErrorText::gist);
         }
     }
@@ -121,7 +123,7 @@ impl Errors {
 pub(super) fn is_foreign(error: &Value) -> bool {
     match error {
         Value::Map(members) => matches!(members.first(), Some((Value::Str(_), _))),
-        error => matches!(error, Value::Str(_)),
+        error => matches!(error, Value::Str(_) | Value::Int(_)),
     }
 }
 

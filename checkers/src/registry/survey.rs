@@ -319,10 +319,15 @@ impl Survey {
     }
 
     /// Adds further readings in which an error says that a key is absent. Jepsen's clients have
-    /// interpreted their errors, so its formats have none.
+    /// interpreted their errors, so its formats have none, unless they needed a `layout`.
     #[doc(hidden)]
-    pub fn doubt_errors(&self, understood: &mut Understood, format: &Format, map: &Map) {
-        if !["edn", "jepsen-log", "history-txt"].contains(&format.name) {
+    pub fn doubt_errors(
+        &self,
+        understood: &mut Understood,
+        (format, layout): (&Format, Option<&Map>),
+        map: &Map,
+    ) {
+        if layout.is_some() || !["edn", "jepsen-log", "history-txt"].contains(&format.name) {
             let readings = self.clues.as_missing_keys(understood.model, map);
             understood.alternatives.extend(readings);
         }

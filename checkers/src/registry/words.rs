@@ -131,8 +131,8 @@ impl Words {
         }
         if let Some((_, ours)) = self.functions.iter().find(|(theirs, _)| *theirs == *op.f) {
             // A removal that has not found its key has replaced nothing.
-            let has_missed = lexicon::is_removal(&op.f) && *result_in(&op) == Value::Bool(false);
-            if has_missed && ours.name == "get-and-set" {
+            let is_removal = ours.name == "get-and-set" && lexicon::is_removal(&op.f);
+            if is_removal && *result_in(&op) == Value::Bool(false) {
                 *result_in_mut(&mut op) = Value::Nil;
             }
             op.f = Cow::Borrowed(ours.name);

@@ -114,7 +114,11 @@ impl Choices {
         if asked.model.is_none() {
             survey.doubt_empty(&mut understood, reader.layout());
         }
-        survey.doubt_errors(&mut understood, reader.format(), &self.map);
+        survey.doubt_errors(
+            &mut understood,
+            (reader.format(), reader.layout()),
+            &self.map,
+        );
         if request.params.consistency.is_empty() {
             survey.doubt_finals(&mut understood, reader.format(), &self.map);
         }

@@ -13,8 +13,8 @@ use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
+use crate::formats::swaps;
 use crate::formats::unused::is_words;
-use crate::formats::{routes, swaps};
 use crate::history::Value;
 
 pub(super) struct Data<'a> {
@@ -123,10 +123,12 @@ impl Data<'_> {
         Ok(found.map(|(_, value)| value.into_owned()))
     }
 
-    fn part_of_key(&self, row: Row, column: Col) -> Option<Value> {
+    fn part_of_key(&self, call: &Call, row: Row, column: Col) -> Option<Value> {
         let part = self.table.whole(row, column)?;
-        let route = (part.as_name()).filter(|_| self.roles.routes.contains(&column));
-        let key = route.map(|route| Value::str(&routes::key_in(route)));
+        let routes = self.roles.routes.iter().find(|(at, _)| *at == column);
+        let f = self.functions[call.f as usize].name_in_map();
+        let key =
+            (routes.zip(part.as_name())).map(|((_, all), text)| Value::str(&all.key(text, f)));
         Some(key.unwrap_or_else(|| part.into_owned()))
     }
 
@@ -136,7 +138,7 @@ impl Data<'_> {
             let parts = self.roles.all(Role::Key).iter();
             let mut parts: Vec<Value> = parts
                 .filter(|at| !self.roles.repeated_keys.contains(at))
-                .filter_map(|at| self.part_of_key(row, *at))
+                .filter_map(|at| self.part_of_key(call, row, *at))
                 .filter(|part| part.as_name() != Some(""))
                 .collect();
             if parts.len() > 1 { Some(Value::List(parts)) } else { parts.pop() }

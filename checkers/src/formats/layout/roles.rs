@@ -8,6 +8,7 @@ use super::table::{Col, Column, Row, Table};
 use crate::formats::fields::is_transaction;
 use crate::formats::lexicon::{self, Answer, Meaning, Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
+use crate::formats::routes::Routes;
 use crate::history::Value;
 
 /// Roles that only one field can have.
@@ -51,7 +52,7 @@ pub(super) struct Roles {
     /// The fields of answers that only repeat the key.
     pub repeated_keys: Vec<Col>,
     /// The fields of the key that hold the routes of requests.
-    pub routes: Vec<Col>,
+    pub routes: Vec<(Col, Routes)>,
     /// The store's own statuses with which writes have failed.
     pub causes: Vec<(Col, Value)>,
 }

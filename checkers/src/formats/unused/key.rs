@@ -120,7 +120,7 @@ impl Requests {
     /// request has its number among those of its client.
     pub fn see(&mut self, event: Event, request: Option<usize>, value: &Value) -> bool {
         let route = value.as_name().and_then(routes::after_host);
-        let key = route.map(|route| Value::str(&routes::key_in(route)));
+        let key = route.map(|route| Value::str(&routes::possible_key(route, event.f)));
         let value = key.as_ref().unwrap_or(value);
         if self.has_other_meaning {
             let may_be_key = is_name(value)
