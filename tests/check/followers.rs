@@ -76,6 +76,23 @@ fn a_swap_that_a_follower_refuses_has_compared_nothing() {
 }
 
 #[test]
+fn a_member_that_is_null_in_every_success_excuses_nothing() {
+    let (done, broken) = (
+        r#""reply":{"problem":null}"#,
+        r#""reply":{"problem":"broken pipe"}"#,
+    );
+    for third in [done, broken] {
+        let stale = [
+            put("a", done),
+            put("b", done),
+            put("c", third),
+            get(r#""a""#, done),
+        ];
+        expect(&[], &history(&stale), 1, "VIOLATION");
+    }
+}
+
+#[test]
 fn a_false_flag_may_mean_a_missing_key_beside_other_flags() {
     let reply = |is_ok: bool, is_follower: bool| {
         format!(r#""ok":{is_ok},"wrong_leader":{is_follower},"timed_out":false"#)

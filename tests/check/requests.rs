@@ -58,6 +58,16 @@ fn a_url_beside_the_key_or_without_one_is_harmless() {
 }
 
 #[test]
+fn a_numbered_key_is_not_the_rounded_length_of_equally_long_calls() {
+    let made = [(1, "put", 5), (2, "put", 6), (1, "get", 5), (2, "get", 6)];
+    let text = String::from_iter((1..).zip(made).map(|(start, (slot, f, value))| {
+        let fields = format!(r#""client":0,"slot":{slot},"op":"{f}","value":{value}"#);
+        format!("{{{fields},\"start\":{start}0,\"end\":{start}1.5}}\n")
+    }));
+    expect(&[], &text, 2, "key=slot");
+}
+
+#[test]
 fn a_key_may_be_a_url() {
     let made = [("put", "a", 1), ("put", "b", 2), ("get", "a", 1)];
     let text = history(made.map(|(f, host, value)| {

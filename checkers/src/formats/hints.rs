@@ -102,6 +102,11 @@ impl ErrorText {
         (!is_lost && self.first_of(SURROUNDINGS).is_none()).then_some(phrase)
     }
 
+    /// Whether the text clearly is an error, so that it cannot be the answer of a success.
+    pub fn reports_trouble(&self) -> bool {
+        self.lost_answer().or_else(|| self.refusal()).is_some()
+    }
+
     /// The words that the error probably shares with others of its kind: its longest phrase
     /// without a number, or else its beginning.
     pub fn gist(&self) -> Option<String> {

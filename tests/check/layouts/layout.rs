@@ -305,7 +305,8 @@ impl Layout {
                     ("unknown", meaning == "info"),
                 ];
                 record.extend(flags.map(|(name, is_so)| (name.to_owned(), json!(is_so))));
-                let failed_reads = ["read:false=fail", "get:false=fail"].map(String::from);
+                let failed_reads = ["read", "get", "load", "dequeue", "deq", "take"]
+                    .map(|f| format!("{f}:false=fail"));
                 self.entries.extend(failed_reads);
             }
             Statuses::None => {}

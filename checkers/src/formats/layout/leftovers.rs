@@ -1,7 +1,7 @@
 //! Accounts for the fields of a table that have no role. Each is harmless, or is used in a rival
 //! reading. If the calls need it, or nothing tells what it is, the file is refused.
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::{Call, Calls};
 use super::clock::Clock;
@@ -295,7 +295,7 @@ fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, a
     };
     let is_in_unit = |power: &u32| {
         let unit = 10_i128.pow(*power);
-        let mut has_length = false;
+        let (mut has_length, mut by_length) = (false, FxHashMap::default());
         let is_said = |call: &Call| {
             let Some((row, length)) = call.answered().zip(length(call)) else {
                 return true;
@@ -303,8 +303,9 @@ fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, a
             let said = table.cell(row, at).and_then(Written::of);
             let said = said.and_then(|time| time.exact(1).checked_mul(unit));
             has_length |= length >= unit;
-            // It may have been rounded, or cut off.
+            // It may have been rounded, or cut off, but then equal lengths have equal values.
             said.is_some_and(|said| (-unit / 2..unit).contains(&(length - said / PER_NANOSECOND)))
+                && *by_length.entry(length).or_insert(said) == said
         };
         calls.all.iter().all(is_said) && has_length
     };

@@ -9,6 +9,7 @@ use super::functions::Function;
 use super::guesses::Guesses;
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
+use crate::formats::hints::ErrorText;
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero, plain};
 use crate::formats::map::{Map, Rival, result_of};
 use crate::formats::unused::is_remark;
@@ -397,7 +398,8 @@ impl File<'_> {
             .all(Role::Found)
             .iter()
             .chain(roles.all(Role::Applied));
-        let (field, _) = answer(answered.first()?)?;
+        let is_usual = |(_, value): &(Col, &Value)| !ErrorText::of(value).reports_trouble();
+        let (field, _) = answered.iter().filter_map(answer).find(is_usual)?;
         // A previous value is missing whenever the key was.
         let is_open = is_open && !Role::Old.fits(&table.columns[field].name);
         (is_open && !silent.is_empty() && !flags.any(is_omitted)).then_some(Silence {

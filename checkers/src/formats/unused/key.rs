@@ -215,7 +215,9 @@ impl Requests {
         let has_names = !self.has_other_than_words || !self.has_other_than_keys;
         let repeats = omissions.given + usize::from(self.has_empty_text) > self.values.len();
         let is_short = file.calls <= CHANCE_MAX;
-        let is_possible = omissions.is_optional(file.calls) && !self.has_sentences;
+        // A flag that is never set says the same as one that is left out.
+        let is_unset = self.has_flags && self.values.keys().all(|digest| *digest == 0);
+        let is_possible = omissions.is_optional(file.calls) && !self.has_sentences && !is_unset;
         let may_excuse = repeats || is_short || has_names || self.is_scope;
         let may_accuse = self.is_scope && !self.is_place && (repeats || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);

@@ -292,7 +292,15 @@ impl Case<'_> {
             format!("with the store's tolerance{raised} and the run's faults, {limit}"),
             "if the store promises less, say so under `expiry` in its target file".to_owned(),
         ];
-        let story = [write, self.key.proof_of(write).unwrap_or(write), self.wrong];
+        // A write that overlaps the wrong call precedes it only if an earlier read has seen it.
+        let precedes = |call: &&Call| call.completed.position < self.wrong.invoked.position;
+        let has_seen = |call: &&Call| call.seen(self.key.name) == write.written();
+        let mut readers = self.key.calls.iter().copied().filter(has_seen);
+        let applied = self.key.proof_of(write).unwrap_or(write);
+        let earlier = Some(applied)
+            .filter(precedes)
+            .or_else(|| readers.find(precedes));
+        let story = [write, earlier.unwrap_or(applied), self.wrong];
         let mut finding = self.key.finding(kind, summary, &story).with_proof(&proof);
         finding.add("tolerance", Some(json!(self.key.lifetimes.tolerance)));
         Some(finding)

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::member::{Member, WORDS_MAX, is_null};
 use super::neighbors::Success;
+use crate::formats::hints::{ErrorText, meaning_of};
 use crate::formats::layout::data::Data;
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{ANY, IF_NO_EFFECT, Map, Rival, word_of};
@@ -34,10 +35,7 @@ struct Group {
 type Groups = BTreeMap<String, Group>;
 
 fn usual_meaning(word: &str) -> Option<Meaning> {
-    let meaning = word
-        .parse()
-        .map_or_else(|_| Meaning::of(word), Meaning::of_code);
-    meaning.filter(|meaning| *meaning != Meaning::Invoke)
+    meaning_of(word).filter(|meaning| *meaning != Meaning::Invoke)
 }
 
 /// Whether the number has a meaning in any status.
@@ -194,6 +192,15 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
 /// The sets of words that may be the refusals in one path. `updates` counts those that succeeded.
 fn choices<'a>(data: &Data, members: &'a [(&Member, Groups)], updates: usize) -> Vec<Vec<&'a str>> {
     let all = BTreeSet::from_iter(members.iter().flat_map(|(_, groups)| groups.keys()));
+    let of_updates = members
+        .iter()
+        .filter(|(member, _)| member.function.usage != Usage::Reads);
+    let having: usize = of_updates.map(|(member, _)| member.answers.len()).sum();
+    // Null is no refusal if every update has it, or if it only says that there was no trouble.
+    let is_null_usual = all
+        .iter()
+        .any(|word| ErrorText::of(&Value::str(word)).reports_trouble())
+        || all.len() == 1 && !(1..updates).contains(&having);
     let mut suspects = BTreeSet::new();
     for (member, groups) in members {
         for (word, group) in groups {
@@ -206,7 +213,8 @@ fn choices<'a>(data: &Data, members: &'a [(&Member, Groups)], updates: usize) ->
             let has_data = |(_, groups): &(&Member, Groups)| {
                 groups.get(word).is_some_and(|group| group.has_data)
             };
-            let is_cleared = group.has_data || !word.is_empty() && members.iter().any(has_data);
+            let is_cleared = group.has_data
+                || if word.is_empty() { is_null_usual } else { members.iter().any(has_data) };
             let is_apart = groups.len() > 1 || differs_from_others;
             if is_apart && !is_cleared && may_refuse(data, member, word, group) {
                 suspects.insert(word.as_str());

@@ -137,6 +137,25 @@ fn a_finding_about_a_store_that_forgets_keeps_the_law() {
 }
 
 #[test]
+fn a_finding_about_a_lifetime_names_the_read_that_has_seen_a_slow_write() {
+    let slow = Fate {
+        lasts_ms: 50,
+        ..Fate::of(1, OpType::Ok)
+    };
+    let late = Fate {
+        lasts_ms: 50,
+        ..Fate::of(2, OpType::Ok)
+    };
+    let calls = [
+        ("put-with-ttl [C 9]", slow),
+        ("read nil => C", Fate::PLAIN),
+        ("put-if-absent B", late),
+    ];
+    let model = model_named("expiring-kv").unwrap();
+    assert_none(Vec::from_iter(breach(model, &calls)));
+}
+
+#[test]
 fn a_finding_about_a_read_that_overlaps_two_writes_keeps_the_law() {
     let slow = Fate {
         lasts_ms: 50,
