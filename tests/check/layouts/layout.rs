@@ -135,6 +135,8 @@ impl Layout {
             let mut name = pick(random, pool, strangeness).to_owned();
             if random.random_bool(strangeness / 4.0) {
                 name = (0..6).map(|_| random.random_range('a'..='z')).collect();
+                // Such letters would name a lifetime.
+                name = name.replace("ttl", "tql");
             }
             let around = outer
                 .iter()
