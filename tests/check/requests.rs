@@ -14,6 +14,9 @@ fn a_route_may_hold_the_key() {
         "http://127.0.0.1:800N/kv/K",
         "http://nN/F/K?timeout=N",
         "http://nN/F?key=K",
+        "http://nN/kv/F?id=K",
+        "http://nN/kv?try=N&name=K",
+        "http://nN/kv/K/do-F",
         "/F/K",
         "/kv?op=F&key=K",
     ] {
@@ -41,6 +44,7 @@ fn a_url_beside_the_key_or_without_one_is_harmless() {
     for fields in [
         r#""url":"http://n1/kv/F","value":1"#,
         r#""url":"http://n1/kv/G","value":1"#,
+        r#""url":"http://n1/kv?timeout=5","value":1"#,
         r#""url":"http://n1/kv/F","key":"K","value":"K""#,
         r#""url":"http://n1/F/K","key":"K","value":"K""#,
     ] {

@@ -181,7 +181,7 @@ pub(super) fn routes((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<(Co
             let f = &*calls.functions.all[call.f as usize].name;
             Some((f, cells(table, call, at).next()?.as_name()?))
         });
-        Some((at, Routes::of(texts)?))
+        Some((at, Routes::of(&Vec::from_iter(texts))?))
     };
     let fields = roles.all(Role::Key).iter().copied();
     let fields = fields.filter(|at| !Role::Key.fits(&table.columns[*at].name));
