@@ -1,7 +1,7 @@
 //! A client may log its requests and responses as they were sent, with the key in a route, the
 //! arguments by position, and the result inside a status.
 
-use super::{calls, expect};
+use super::{calls, check, expect};
 
 fn history(fields: impl IntoIterator<Item = String>) -> String {
     let fields = Vec::from_iter(fields);
@@ -133,4 +133,113 @@ fn a_status_may_wrap_the_result() {
         expect(&[], &text, 254, map);
         expect(&["--map", map], &text, exit, "");
     }
+}
+
+/// Twelve calls on two keys. The last read of a broken store is stale, and one that ignores keys
+/// answers the last write of any key.
+fn on_two_keys([put, get]: [&str; 2], store: &str) -> Vec<(&'static str, String, usize)> {
+    let mut made = Vec::new();
+    for round in 0..3 {
+        for (step, key) in ["x", "y", "x", "y"].into_iter().enumerate() {
+            let (f, route) = if step < 2 { ("put", put) } else { ("get", get) };
+            let value = match store {
+                "stale" if (round, step) == (2, 3) => 1,
+                "ignores keys" if step == 2 => 2 * round + 1,
+                _ => 2 * round + step % 2,
+            };
+            let url = route.replace('K', key).replace('V', &value.to_string());
+            let url = url.replace('N', &(made.len() % 3).to_string());
+            made.push((f, url.replace('U', &format!("r{}", made.len())), value));
+        }
+    }
+    made
+}
+
+/// The same calls as whole records, and as Jepsen's events.
+fn in_both_forms(made: &[(&str, String, usize)]) -> [String; 2] {
+    let record = |(f, url, value): &(&str, String, usize)| {
+        format!(r#""op":"{f}","url":"{url}","value":{value}"#)
+    };
+    let pair = |(f, url, value): &(&str, String, usize)| {
+        let argument = if *f == "put" { value.to_string() } else { "null".to_owned() };
+        let fields = format!(r#""process":0,"f":"{f}","url":"{url}","value""#);
+        format!(
+            "{{\"type\":\"invoke\",{fields}:{argument}}}\n{{\"type\":\"ok\",{fields}:{value}}}\n"
+        )
+    };
+    [
+        history(made.iter().map(record)),
+        made.iter().map(pair).collect(),
+    ]
+}
+
+#[test]
+fn no_verdict_depends_on_where_a_route_has_its_key() {
+    for (routes, map) in [
+        (["http://n1/kv?client=N&name=K"; 2], "key=url"),
+        (["http://n1/kv?zq=N&name=K"; 2], "key=url.name"),
+        (["http://n1/kv?name=K", "http://n1/kv?q=K"], "key=url"),
+        (
+            ["/kv?zq=N&name=K", "/kv?zq=N&q=K"],
+            "key=url.name,key=url.q",
+        ),
+        (["http://n1/kv?K"; 2], "key=url"),
+        (["http://n1/put/K/V", "http://n1/get/K"], "key=url.1"),
+        (["/kv/K/V", "/kv/K"], "key=url.1"),
+        (["/kv/K/change", "/api/kv/K"], "key=url"),
+        (["n1:80/kv?name=K&v=V", "n1:80/kv/K"], "key=url"),
+        (["/cN/kv/K"; 2], "key=url.2"),
+        (["/kv/K/U"; 2], "key=url.1"),
+    ] {
+        for (store, exit) in [("correct", 0), ("stale", 1), ("ignores keys", 1)] {
+            for text in in_both_forms(&on_two_keys(routes, store)) {
+                let (found, says) = check(&["-"], &text);
+                let is_asked = [2, 254].contains(&found) && says.contains("key=url");
+                assert!(found == exit || is_asked, "{routes:?} {store}: {says}");
+                expect(
+                    &["--map", &format!("{map},ignore=url.zq,ignore=url.0")],
+                    &text,
+                    exit,
+                    "",
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn routes_that_spell_a_key_in_two_ways_are_refused() {
+    let made = on_two_keys(["http://n1/kv/K.json", "http://n1/kv/K"], "correct");
+    for text in in_both_forms(&made) {
+        expect(&[], &text, 254, "log the key in a field of its own");
+        expect(&["--map", "key=url"], &text, 254, "which of their parts");
+    }
+}
+
+#[test]
+fn a_harmless_part_of_a_route_changes_no_verdict() {
+    for part in [
+        "?client=N",
+        "?zq=U",
+        "/U",
+        "?via=nN&attempt=N",
+        "/nN",
+        "?zq=nN",
+    ] {
+        let route = format!("http://n1/kv{part}");
+        for (store, exit) in [("ignores keys", 0), ("correct", 1)] {
+            for text in in_both_forms(&on_two_keys([&route; 2], store)) {
+                expect(&[], &text, exit, "");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_parameter_may_be_a_further_part_of_the_key() {
+    let made = on_two_keys(["http://n1/kv/a?tenant=K"; 2], "correct").into_iter();
+    let record = |(f, url, value)| format!(r#""op":"{f}","key":"a","url":"{url}","value":{value}"#);
+    let text = history(made.map(record));
+    expect(&[], &text, 2, "key=key,key=url");
+    expect(&["--map", "key=key,key=url.tenant"], &text, 0, "valid");
 }

@@ -8,6 +8,7 @@ use super::error::{Foreign, ParseError, Parsed};
 use super::lexicon::{self, Role};
 use super::map::{Rival, result_of};
 use super::names::may_be_client;
+use super::routes::Route;
 use super::times::Written;
 use super::unused::{self, End, Event, Reading, Unused};
 use crate::history::{Op, OpType, Process, Value};
@@ -109,6 +110,11 @@ impl Extras {
         };
         paths.number(&self.current, "", 0, &mut values);
         self.unused.see(event, &values);
+        // Only all routes together show which of their parts is a key.
+        let is_route = |value: &Value| value.as_name().and_then(Route::of).is_some();
+        if let Some((number, _)) = (values.iter()).find(|(_, own)| event.begins && is_route(own)) {
+            return Some(self.paths[*number].clone());
+        }
         self.see_nils(op);
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {

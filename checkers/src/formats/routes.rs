@@ -1,135 +1,236 @@
-//! Finds the key in the route of an HTTP request, which may also name a node and a function.
+//! Splits the route of an HTTP request into its parts, and finds the key among them.
+//!
+//! Each function may have its own way to spell a route, so the key is what varies among the calls
+//! of one function.
+
+use std::borrow::Cow;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::lexicon::{self, Role, Usage};
+use super::lexicon::{Role, Usage};
+use super::unused::{is_incidental, names_node};
+use crate::history::Value;
 
-/// What follows the host in a URL, unless that is empty.
-pub(super) fn after_host(text: &str) -> Option<&str> {
-    let (_, rest) = text.split_once("://")?;
-    let route = &rest[rest.find(['/', '?'])?..];
-    (route.len() > 1).then_some(route)
+/// The name of a parameter that has none, as in `/kv?a`.
+const NAMELESS: &str = "query";
+
+/// The function of a call, and its route.
+pub(super) type Request<'r> = (&'r str, Route<'r>);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Route<'r> {
+    path: &'r str,
+    query: &'r str,
+    /// Whether the text is only a path, which may also be a key as it stands.
+    is_bare: bool,
 }
 
-fn segments(route: &str) -> impl Iterator<Item = &str> {
-    let path = route.split('?').next().unwrap_or_default();
-    path.split('/').filter(|segment| !segment.is_empty())
-}
-
-fn parameters(route: &str) -> impl Iterator<Item = (&str, &str)> {
-    let query = route.split_once('?').map_or("", |(_, query)| query);
-    query.split('&').filter_map(|part| part.split_once('='))
-}
-
-fn parameter<'r>(route: &'r str, name: &str) -> Option<&'r str> {
-    parameters(route).find_map(|(own, value)| (own == name).then_some(value))
-}
-
-/// Whether a text is a URL, has a query, or names the function `f` of its call.
-fn is_route(text: &str, f: &str) -> bool {
-    let names_function = || segments(text).any(|segment| segment.eq_ignore_ascii_case(f));
-    after_host(text).is_some() || text.starts_with('/') && (text.contains('?') || names_function())
-}
-
-/// A parameter such as `key=a`, or else the path without its function.
-fn path_in(text: &str, f: &str) -> String {
-    let route = after_host(text).unwrap_or(text);
-    if let Some((_, key)) = parameters(route).find(|(name, _)| Role::Key.fits(name)) {
-        return format!("/{}", key.trim_start_matches('/'));
+impl<'r> Route<'r> {
+    /// Takes a path, a URL with more than a host, or a line such as `GET /kv/a HTTP/1.1`.
+    pub fn of(text: &'r str) -> Option<Route<'r>> {
+        let is_method = |word: &str| word.bytes().all(|letter| letter.is_ascii_uppercase());
+        let line = text.split_once(' ').filter(|(word, _)| is_method(word));
+        let target = line.map_or(Some(text), |(_, rest)| rest.split(' ').next())?;
+        let after_scheme = target.split_once("://").map(|(_, rest)| rest);
+        let address = after_scheme.unwrap_or(target);
+        let (host, route) = address.split_at(address.find(['/', '?'])?);
+        let has_port = (host.rsplit_once(':')).is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        let is_route = after_scheme.is_some() || host.is_empty() || has_port;
+        let (path, query) = route.split_once('?').unwrap_or((route, ""));
+        (is_route && route.len() > 1).then_some(Route {
+            path,
+            query,
+            is_bare: path == text,
+        })
     }
-    let mut path = Vec::from_iter(segments(route));
-    let function = (path.iter()).position(|segment| segment.eq_ignore_ascii_case(f));
-    if let Some(at) = function {
-        path.remove(at);
+
+    fn segments(self) -> impl Iterator<Item = &'r str> {
+        self.path.split('/').filter(|segment| !segment.is_empty())
     }
-    format!("/{}", path.join("/"))
+
+    fn parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
+        let parts = self.query.split('&').filter(|part| !part.is_empty());
+        parts.map(|part| part.split_once('=').unwrap_or((NAMELESS, part)))
+    }
+
+    /// The segments by their positions, and the parameters, under their names in a map.
+    pub fn parts(self) -> impl Iterator<Item = (Cow<'r, str>, &'r str)> {
+        let segments = self.segments().enumerate();
+        let segments = segments.map(|(position, text)| (position.to_string().into(), text));
+        segments.chain(self.parameters().map(|(name, text)| (name.into(), text)))
+    }
+
+    /// The segments without the one that names the function `f`.
+    fn segments_for(self, f: &str) -> impl Iterator<Item = &'r str> {
+        let function = self.segments().position(|own| own.eq_ignore_ascii_case(f));
+        let segments = self.segments().enumerate();
+        segments.filter_map(move |(at, text)| (Some(at) != function).then_some(text))
+    }
+
+    fn named_key(self) -> Option<&'r str> {
+        let (_, key) = self.parameters().find(|(name, _)| Role::Key.fits(name))?;
+        Some(key.trim_start_matches('/'))
+    }
+
+    /// The parameters that are neither arguments nor circumstances.
+    fn possible_keys(self) -> impl Iterator<Item = (&'r str, &'r str)> {
+        const ARGUMENTS: [Role; 3] = [Role::Value, Role::Old, Role::New];
+        self.parameters().filter(|(name, text)| {
+            !(ARGUMENTS.iter().any(|role| role.fits(name)) || is_incidental(name) || is_node(text))
+        })
+    }
 }
 
-/// What varies in a route if it has a key. A function may have another name there than in the log.
-pub(super) fn possible_key(route: &str, f: &str) -> String {
-    let path = path_in(route, f);
-    let parts = segments(&path).filter(|segment| Usage::of(segment).is_none());
-    format!("/{}", Vec::from_iter(parts).join("/"))
+fn is_node(text: &str) -> bool {
+    names_node(&Value::str(text))
 }
 
-fn last_segment(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
+/// The value of a part, which has no type in a route.
+pub(super) fn value_of(text: &str) -> Value {
+    let number = text.parse().ok();
+    let number = number.filter(|number: &i64| number.to_string() == text);
+    number.map_or_else(|| Value::str(text), Value::Int)
 }
 
-/// The parameter that every call has, and whose values repeat as keys do.
-fn shared_parameter(calls: &[(&str, &str)]) -> Option<String> {
-    let is_key = |name: &&str| {
-        let values = calls.iter().map(|(_, text)| parameter(text, name));
-        let values = values.collect::<Option<FxHashSet<&str>>>();
-        !Role::Value.fits(name)
-            && !lexicon::is_incidental(name)
-            && values.is_some_and(|values| (2..calls.len()).contains(&values.len()))
+/// The items that some calls of a function have, and others lack.
+fn varying<'r, Item: Copy + Eq + std::hash::Hash, Items: Iterator<Item = Item>>(
+    requests: &[Request<'r>],
+    items: impl Fn(&Request<'r>) -> Items,
+) -> FxHashSet<Item> {
+    let mut calls = FxHashMap::<&str, usize>::default();
+    let mut counts = FxHashMap::<(&str, Item), usize>::default();
+    for request in requests {
+        *calls.entry(request.0).or_default() += 1;
+        for item in FxHashSet::from_iter(items(request)) {
+            *counts.entry((request.0, item)).or_default() += 1;
+        }
+    }
+    let partial = counts.into_iter().filter(|((f, _), n)| *n < calls[f]);
+    partial.map(|((_, item), _)| item).collect()
+}
+
+/// Whether each function has a key in common with another, unless it has only one.
+fn overlap<'r, Key: Eq + std::hash::Hash>(keys: impl Iterator<Item = (&'r str, Key)>) -> bool {
+    let mut by_function = FxHashMap::<&str, FxHashSet<Key>>::default();
+    for (f, key) in keys {
+        by_function.entry(f).or_default().insert(key);
+    }
+    let is_shared = |f: &str, own: &FxHashSet<Key>| {
+        (by_function.iter()).any(|(other, keys)| *other != f && !own.is_disjoint(keys))
     };
-    let mut names = parameters(calls.first()?.1).map(|(name, _)| name);
-    names.find(is_key).map(str::to_owned)
+    let mut functions = by_function.iter();
+    by_function.len() == 1 || functions.all(|(f, own)| own.len() == 1 || is_shared(f, own))
 }
 
-/// Whether all paths of `f` end with a word of its own after the key, as in `/kv/a/update`.
-fn has_suffix(f: &str, paths: &FxHashMap<&str, FxHashSet<String>>) -> bool {
-    let others = paths.iter().filter(|(other, _)| **other != f);
-    let mut others = others.flat_map(|(_, all)| all);
-    let parts = paths[f].iter().filter_map(|path| path.rsplit_once('/'));
-    let (parents, words): (Vec<&str>, FxHashSet<&str>) = parts.unzip();
-    words.len() == 1
-        && (parents.len() > 1 || others.clone().any(|path| parents.contains(&&**path)))
-        && !others.any(|path| segments(path).any(|segment| words.contains(segment)))
+/// Whether the texts are routes, and not keys that only look like paths.
+pub(super) fn are_routes(requests: &[Request]) -> bool {
+    let mut by_function = FxHashMap::default();
+    for (f, route) in requests {
+        let names_function = || route.segments().any(|own| own.eq_ignore_ascii_case(f));
+        *by_function.entry(f).or_insert(true) &= !route.is_bare || names_function();
+    }
+    by_function.into_values().any(|has_routes| has_routes)
 }
 
-/// How the routes in one field name their keys.
+/// Whether paths that differ by function may still be routes to the same keys.
+pub(super) fn keep_functions_apart(requests: &[Request]) -> bool {
+    !overlap(requests.iter().map(|(f, route)| (*f, route.path)))
+}
+
+/// Whether no read has the path of an update, so that the paths cannot be the keys.
+pub(super) fn keep_reads_apart(requests: &[Request]) -> bool {
+    let kind = |f| if Usage::of(f) == Some(Usage::Reads) { "read" } else { "update" };
+    !overlap(requests.iter().map(|(f, route)| (kind(f), route.path)))
+}
+
+/// What varies in the routes of one field.
 #[derive(Debug, Default)]
 pub(super) struct Routes {
-    /// The parameter with the key, if no function has several paths.
-    parameter: Option<String>,
-    with_suffix: Vec<String>,
-    /// Otherwise the last segment is enough, so each function may have its own prefix.
-    are_nested: bool,
+    segments: FxHashSet<String>,
+    /// The names of the parameters that could be the key, and all their values.
+    parameters: FxHashSet<String>,
+    values: FxHashSet<String>,
 }
 
 impl Routes {
-    /// Takes the function and the text of each call. All calls of some function must have a route.
-    pub fn of(calls: &[(&str, &str)]) -> Option<Routes> {
-        let mut by_function = FxHashMap::default();
-        for (f, text) in calls {
-            *by_function.entry(f).or_insert(true) &= is_route(text, f);
+    pub fn of(requests: &[Request]) -> Routes {
+        let mut segments = varying(requests, |(f, route)| route.segments_for(f));
+        segments.retain(|segment| !is_node(segment));
+        let mut parameters = varying(requests, |(_, route)| route.possible_keys());
+        if segments.is_empty() && parameters.is_empty() {
+            let as_one = Vec::from_iter(requests.iter().map(|(_, route)| ("", *route)));
+            parameters = varying(&as_one, |(_, route)| route.possible_keys());
+            parameters.retain(|(_, text)| Usage::of(text).is_none());
         }
-        by_function.into_values().find(|are_routes| *are_routes)?;
-        let mut paths = FxHashMap::<&str, FxHashSet<String>>::default();
-        for (f, text) in calls {
-            paths.entry(f).or_default().insert(path_in(text, f));
+        let mut counts = FxHashMap::<&str, usize>::default();
+        for (_, route) in requests {
+            let texts = route.possible_keys().map(|(_, text)| text);
+            for text in FxHashSet::from_iter(route.segments().chain(texts)) {
+                *counts.entry(text).or_default() += 1;
+            }
         }
-        let are_fixed = paths.values().all(|own| own.len() == 1);
-        let with_suffix = paths.keys().filter(|f| has_suffix(f, &paths));
-        let mut routes = Routes {
-            parameter: are_fixed.then(|| shared_parameter(calls)).flatten(),
-            with_suffix: with_suffix.map(|f| (*f).to_owned()).collect(),
-            are_nested: false,
-        };
-        routes.are_nested = paths.iter().any(|(f, own)| {
-            let keys = own.iter().map(|path| last_segment(routes.trimmed(path, f)));
-            FxHashSet::from_iter(keys).len() < own.len()
-        });
-        Some(routes)
+        // The ID of a request never repeats.
+        let repeated = parameters.iter().filter(|(_, text)| counts[text] > 1);
+        let names = FxHashSet::from_iter(repeated.map(|(name, _)| (*name).to_owned()));
+        let values = parameters.iter().filter(|(name, _)| names.contains(*name));
+        Routes {
+            segments: segments.into_iter().map(str::to_owned).collect(),
+            values: values.map(|(_, text)| (*text).to_owned()).collect(),
+            parameters: names,
+        }
     }
 
-    fn trimmed<'p>(&self, path: &'p str, f: &str) -> &'p str {
-        let has_suffix = self.with_suffix.iter().any(|own| own == f);
-        let parts = path.rsplit_once('/').filter(|_| has_suffix);
-        parts.map_or(path, |(parent, _)| parent)
+    /// Whether parameters vary, and no segment does.
+    pub fn has_only_parameters(&self) -> bool {
+        self.segments.is_empty() && !self.parameters.is_empty()
     }
 
-    pub fn key(&self, text: &str, f: &str) -> String {
-        if let Some(key) = (self.parameter.as_ref()).and_then(|name| parameter(text, name)) {
-            return key.to_owned();
+    /// The parts that make the key: a parameter such as `key=a`, or else the segments that vary, or
+    /// else the parameters that do. A function with only one route may have a key of the others.
+    pub fn parts_of_key<'r>(&self, (f, route): Request<'r>) -> Vec<&'r str> {
+        if let Some(key) = route.named_key() {
+            return vec![key];
         }
-        let whole = path_in(text, f);
-        let path = self.trimmed(&whole, f);
-        let is_flat = !self.are_nested && path.len() > 1;
-        if is_flat { last_segment(path) } else { path }.to_owned()
+        let segments = route.segments_for(f);
+        let mut parts = Vec::from_iter(segments.filter(|text| self.segments.contains(*text)));
+        if parts.is_empty() {
+            let parameters = route.parameters();
+            let keys = parameters.filter(|(name, _)| self.parameters.contains(*name));
+            parts.extend(keys.map(|(_, text)| text));
+        }
+        if parts.is_empty() {
+            let texts = route.possible_keys().map(|(_, text)| text);
+            let is_key = |text: &&str| self.segments.contains(*text) || self.values.contains(*text);
+            parts.extend(route.segments_for(f).chain(texts).filter(is_key));
+        }
+        parts
+    }
+
+    pub fn key(&self, (f, route): Request) -> String {
+        match self.parts_of_key((f, route)).as_slice() {
+            [] => {
+                let segments = route.segments_for(f);
+                let last = segments.filter(|text| Usage::of(text).is_none()).last();
+                last.unwrap_or("/").to_owned()
+            }
+            [key] => (*key).to_owned(),
+            nested => format!("/{}", nested.join("/")),
+        }
+    }
+
+    /// Whether all functions spell their keys alike, and no route has a choice of parameters.
+    pub fn agree(&self, requests: &[Request]) -> bool {
+        let mut fixed = FxHashSet::default();
+        for request @ (f, route) in requests {
+            let parts = self.parts_of_key(*request).len();
+            if parts > 1 && !(route.segments_for(f)).any(|text| self.segments.contains(text)) {
+                return false;
+            }
+            fixed.extend((parts == 0).then(|| self.key(*request)));
+        }
+        let is_constant = self.segments.is_empty() && self.parameters.is_empty();
+        (is_constant || fixed.len() <= 1)
+            && overlap(requests.iter().map(|own| (own.0, self.key(*own))))
     }
 }
 
@@ -138,8 +239,9 @@ mod tests {
     use super::*;
 
     fn keys<const N: usize>(calls: [(&str, &str); N]) -> Option<[String; N]> {
-        let routes = Routes::of(&calls)?;
-        Some(calls.map(|(f, text)| routes.key(text, f)))
+        let requests = calls.map(|(f, text)| (f, Route::of(text).unwrap()));
+        let routes = Routes::of(&requests);
+        (routes.agree(&requests)).then(|| requests.map(|request| routes.key(request)))
     }
 
     #[test]
@@ -149,7 +251,7 @@ mod tests {
             ["/kv/a", "/kv/a/cas"],
             ["/v1/kv/a", "/v1/cas/a"],
             ["/get/a", "/cas?old=1&key=a"],
-            ["http://n1/kv/a", "http://n1/kv/a/replace"],
+            ["GET /kv/a HTTP/1.1", "n1:80/kv/a/update"],
         ] {
             assert_eq!(keys([("get", get), ("cas", cas)]).unwrap(), ["a", "a"]);
         }
@@ -161,13 +263,31 @@ mod tests {
         assert_eq!(keys(calls).unwrap(), ["a", "b", "a"]);
         let calls = [("get", "/kv?n=1"), ("put", "/kv?n=2")];
         assert_eq!(keys(calls).unwrap(), ["kv", "kv"]);
+        let calls = ["/kv?n=1&id=a", "/kv?n=2&id=b", "/kv?n=2&id=a"].map(|text| ("get", text));
+        assert_eq!(keys(calls), None);
     }
 
     #[test]
     fn nested_keys_stay_apart() {
-        let [x, y] = ["http://n1/x/a", "http://n1/y/a"];
-        let calls = [("put", x), ("get", x), ("get", y)];
-        assert_eq!(keys(calls).unwrap(), ["/x/a", "/x/a", "/y/a"]);
-        assert_eq!(keys([("set", "/set/a"), ("set", "/lock/a")]), None);
+        let [x, y, z] = ["http://n1/x/a", "http://n1/y/a", "http://n1/x/b"];
+        let calls = [("put", x), ("put", z), ("get", x), ("get", y)];
+        assert_eq!(keys(calls).unwrap(), ["/x/a", "/x/b", "/x/a", "/y/a"]);
+        let paths = ["/set/a", "/lock/a"].map(|text| ("set", Route::of(text).unwrap()));
+        assert!(!are_routes(&paths) && !keep_functions_apart(&paths));
+    }
+
+    #[test]
+    fn other_texts_are_no_routes() {
+        for text in [
+            "",
+            "/",
+            "http://n1:80",
+            "http://n1/",
+            "a/b",
+            "why?",
+            "see /a",
+        ] {
+            assert!(Route::of(text).is_none(), "{text}");
+        }
     }
 }

@@ -13,6 +13,7 @@ use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
 use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
+use crate::formats::routes::Route;
 use crate::formats::swaps;
 use crate::formats::unused::is_words;
 use crate::history::Value;
@@ -127,8 +128,8 @@ impl Data<'_> {
         let part = self.table.whole(row, column)?;
         let routes = self.roles.routes.iter().find(|(at, _)| *at == column);
         let f = self.functions[call.f as usize].name_in_map();
-        let key =
-            (routes.zip(part.as_name())).map(|((_, all), text)| Value::str(&all.key(text, f)));
+        let key = routes.and_then(|(_, all)| Some(all.key((f, Route::of(part.as_name()?)?))));
+        let key = key.as_deref().map(Value::str);
         Some(key.unwrap_or_else(|| part.into_owned()))
     }
 

@@ -9,7 +9,6 @@ use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, word_of};
-use crate::formats::routes::Routes;
 use crate::history::Value;
 
 fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = &'a Value> {
@@ -172,20 +171,6 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
             _ => {}
         }
     }
-}
-
-/// The fields of the key that hold routes. One that is named like a key may hold URLs as data.
-pub(super) fn routes((table, roles): (&Table, &Roles), calls: &Calls) -> Vec<(Col, Routes)> {
-    let routes_in = |at: Col| {
-        let texts = calls.all.iter().filter_map(|call| {
-            let f = &*calls.functions.all[call.f as usize].name;
-            Some((f, cells(table, call, at).next()?.as_name()?))
-        });
-        Some((at, Routes::of(&Vec::from_iter(texts))?))
-    };
-    let fields = roles.all(Role::Key).iter().copied();
-    let fields = fields.filter(|at| !Role::Key.fits(&table.columns[*at].name));
-    fields.filter_map(routes_in).collect()
 }
 
 /// The part of a response that shows it to be for another key.

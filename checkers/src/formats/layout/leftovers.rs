@@ -9,11 +9,11 @@ use super::data::Data;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
-use super::{parts, wrapped, zeros};
+use super::{parts, urls, watch, wrapped, zeros};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
 use crate::formats::times::{PER_NANOSECOND, Written};
-use crate::formats::unused::{self, End, Event, Reading, Unused};
+use crate::formats::unused::{self, Reading};
 use crate::history::Value;
 
 /// What the calls lack, although their functions need it.
@@ -81,12 +81,10 @@ pub(super) fn settle(
     if let Some(row) = gaps.argument {
         return Err(without_argument(table, &left, row, gaps));
     }
-    let unused = watch(data, calls, clock, &left, None);
-    let keys = roles
-        .all(Role::Key)
-        .iter()
-        .map(|at| &*table.columns[*at].path);
-    let keys = Vec::from_iter(keys);
+    let unused = watch::fields(data, calls, clock, &left, None);
+    let keys = roles.all(Role::Key).iter();
+    let keys = Vec::from_iter(keys.map(|at| &*table.columns[*at].path));
+    let (of_routes, routes) = urls::settle((data, calls, clock), &keys)?;
     let mut rivals = Vec::new();
     for (number, (at, column)) in left.iter().copied().enumerate() {
         let spread = &spreads[at];
@@ -100,7 +98,7 @@ pub(super) fn settle(
             || is_incidental
             || is_constant && (!could_be_result || roles.are_standard);
         let mut readings = unused.readings(number, &keys);
-        if spread.rows == 0 || is_duration {
+        if spread.rows == 0 || is_duration || routes.contains(&at) {
             readings.clear();
         } else if is_constant {
             let is_blank = column.all(lexicon::is_no_error);
@@ -122,6 +120,7 @@ pub(super) fn settle(
         // What only describes an error, such as its class, cannot make that a success.
         let is_of_errors = spread.successes + spread.of_swaps == 0 && spread.answers == spread.rows;
         let is_covered = roles.are_standard
+            || routes.contains(&at) && is_everywhere
             || is_of_errors && readings.is_empty()
             || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
         let is_result = may_hold_data && (gaps.result || holds_written_values(data, calls, at));
@@ -135,7 +134,8 @@ pub(super) fn settle(
         rivals.extend(as_arguments(roles, &column.path, spread).filter(|_| !is_incidental));
         rivals.extend(Reading::offer(&column.path, readings));
     }
-    rivals.extend(as_keys(data, calls, clock, &keys));
+    rivals.extend(as_keys((data, calls, clock), &keys, &routes));
+    rivals.extend(of_routes);
     Ok((rivals, left.into_iter().map(|(at, _)| at).collect()))
 }
 
@@ -152,8 +152,12 @@ fn without_argument(table: &Table, left: &[(Col, &Column)], row: Row, gaps: &Gap
 }
 
 /// The readings in which the key is a field that only its name has made the node, or a further
-/// part of the client.
-fn as_keys(data: &Data, calls: &Calls, clock: &Clock, keys: &[&str]) -> Vec<Rival> {
+/// part of the client. The fields with `routes` have their own.
+fn as_keys(
+    (data, calls, clock): (&Data, &Calls, &Clock),
+    keys: &[&str],
+    routes: &[Col],
+) -> Vec<Rival> {
     let (table, roles) = (data.table, data.roles);
     let is_key = |value: &Value| value.as_name().is_some_and(unused::names_key);
     let clients = roles.all(Role::Process).iter().copied();
@@ -162,9 +166,9 @@ fn as_keys(data: &Data, calls: &Calls, clock: &Clock, keys: &[&str]) -> Vec<Riva
     let is_guessed = |at: &Col| roles.of(*at).is_some_and(|role| !table.map.names(role));
     let fields = clients
         .chain(roles.one(Role::Node))
-        .filter(|at| Some(*at) != client && is_guessed(at));
+        .filter(|at| Some(*at) != client && is_guessed(at) && !routes.contains(at));
     let fields = Vec::from_iter(fields.map(|at| (at, &table.columns[at])));
-    let unused = watch(data, calls, clock, &fields, client);
+    let unused = watch::fields(data, calls, clock, &fields, client);
     let mut rivals = Vec::new();
     for (number, (at, column)) in fields.into_iter().enumerate() {
         for rival in Reading::offer(&column.path, unused.as_key(number, keys)) {
@@ -173,71 +177,6 @@ fn as_keys(data: &Data, calls: &Calls, clock: &Clock, keys: &[&str]) -> Vec<Riva
         }
     }
     rivals
-}
-
-/// Shows the records of all calls to the rule for unused fields, in the order of the file.
-/// `client` is a field that tells the clients apart by itself.
-fn watch(
-    data: &Data,
-    calls: &Calls,
-    clock: &Clock,
-    left: &[(Col, &Column)],
-    client: Option<Col>,
-) -> Unused {
-    let (table, roles) = (data.table, data.roles);
-    let mut unused = Unused::default();
-    if left.is_empty() {
-        return unused;
-    }
-    let mut numbers = vec![None; table.columns.len()];
-    for (at, column) in left {
-        numbers[*at] = Some(unused.add(&column.path, &column.name));
-    }
-    let records = calls
-        .all
-        .iter()
-        .flat_map(|call| call.rows().map(move |row| (row, call)));
-    let mut records = Vec::from_iter(records);
-    records.sort_unstable_by_key(|(row, _)| *row);
-    for (row, call) in records {
-        let f = &calls.functions.all[call.f as usize].name;
-        // The false that the map takes for a missing key may come with a refusal too.
-        let has_succeeded = call.outcome == Meaning::Ok
-            || call.outcome == Meaning::Absent && table.map.if_false(f) == Some(Meaning::Absent);
-        let result = (call.answered() == Some(row) && has_succeeded).then(|| {
-            let steps = data.argument(call).ok().filter(|_| f == "txn");
-            data.result(call, &steps.unwrap_or_default())
-                .unwrap_or_default()
-        });
-        let end = match &result {
-            _ if call.answered() != Some(row) => End::NotYet,
-            Some(result) => End::Success {
-                is_stated: roles.type_decides(table, row)
-                    || roles.cell(table, row, Role::Status).is_some(),
-                has_result: !lexicon::is_zero(result),
-            },
-            None => End::NoSuccess,
-        };
-        let begins = call.asked() == Some(row);
-        let argument = roles
-            .cell(table, row, Role::Value)
-            .filter(|_| begins && end == End::NotYet || f == "txn");
-        let mut times = [Role::Time, Role::Start, Role::End].into_iter();
-        let named = client.and_then(|at| lexicon::process(table.cell(row, at)?));
-        let event = Event {
-            client: named.unwrap_or(if calls.lack_clients { row as i64 } else { call.client }),
-            f,
-            begins,
-            end,
-            time: times.find_map(|role| clock.exact((table, roles), row, role)),
-            holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
-            steps: result.as_ref().filter(|_| f == "txn"),
-        };
-        let cells = table.cells(row).filter(|(_, value)| !value.is_nil());
-        let values = cells.filter_map(|(at, value)| Some((numbers[at]?, value)));
-        unused.see(event, &Vec::from_iter(values));
-    }
-    unused
 }
 
 /// Whether `readings` has all that the values of a field could mean. Something that only some calls

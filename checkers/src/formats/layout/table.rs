@@ -9,6 +9,7 @@ use super::documents::{self, Documents};
 use crate::formats::csv;
 use crate::formats::lexicon::{Role, Usage, plain};
 use crate::formats::map::{Map, word_of};
+use crate::formats::routes::{self, Route};
 use crate::formats::scratch::Scratch;
 use crate::formats::times::Written;
 use crate::history::Value;
@@ -181,9 +182,25 @@ impl Table {
                     let parts = (0..).map(Value::Int).zip(items).collect();
                     self.add_members(Some(column), parts, level + 1);
                 }
-                value => self.add_cell(column, value),
+                value => {
+                    let parts = self.named_parts_of_route(column, &value);
+                    self.add_cell(column, value);
+                    self.add_members(Some(column), parts, level + 1);
+                }
             }
         }
+    }
+
+    /// The segments and the parameters of a URL that the map refers to.
+    fn named_parts_of_route(&self, column: Col, value: &Value) -> Vec<(Value, Value)> {
+        let named = &self.columns[column].named_members;
+        let text = value.as_name().filter(|_| !named.is_empty());
+        let Some(route) = text.and_then(Route::of) else {
+            return Vec::new();
+        };
+        let parts = route.parts();
+        let parts = parts.filter(|(name, _)| named.iter().any(|asked| is_same(asked, name)));
+        Vec::from_iter(parts.map(|(name, text)| (Value::str(&name), routes::value_of(text))))
     }
 
     /// Unwraps `{"Put": {…}}`, as Rust writes an enum, and returns the name of the function.

@@ -7,7 +7,6 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 use super::omissions::Omissions;
 use super::{Event, Unused, is_sentence, is_words, names_node};
 use crate::formats::lexicon::{self, Role};
-use crate::formats::routes;
 use crate::history::Value;
 
 /// The most different values of one field that are remembered.
@@ -67,8 +66,6 @@ pub(super) struct Requests {
     has_other_than_words: bool,
     has_empty_text: bool,
     has_sentences: bool,
-    /// Whether it holds URLs with parameters, of which one may be the key.
-    has_queries: bool,
     /// Whether two clients had the same text, which is then no request's ID.
     has_shared_text: bool,
 }
@@ -121,10 +118,6 @@ impl Requests {
     /// Returns whether the event is a completion that repeats the value of its invocation. A
     /// request has its number among those of its client.
     pub fn see(&mut self, event: Event, request: Option<usize>, value: &Value) -> bool {
-        let route = value.as_name().and_then(routes::after_host);
-        let key = route.map(|route| Value::str(&routes::possible_key(route, event.f)));
-        self.has_queries |= route.is_some_and(|route| route.contains('?'));
-        let value = key.as_ref().unwrap_or(value);
         if self.has_other_meaning {
             let may_be_key = is_name(value)
                 || matches!(value, Value::Int(_) | Value::Bool(_))
@@ -201,10 +194,9 @@ impl Requests {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
         let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
         let may_accuse = !(self.has_flags && self.is_participle);
-        let by_query = self.has_queries && !has_key && self.values.len() == 1;
         let directions = [
-            (by_query || by_values[0] || by_presence[0]).then_some(false),
-            (may_accuse && (by_query || by_values[1] || by_presence[1])).then_some(true),
+            (by_values[0] || by_presence[0]).then_some(false),
+            (may_accuse && (by_values[1] || by_presence[1])).then_some(true),
         ];
         directions.into_iter().flatten().filter(move |_| may_be_key)
     }
