@@ -214,6 +214,10 @@ fn routes_that_spell_a_key_in_two_ways_are_refused() {
         expect(&[], &text, 254, "log the key in a field of its own");
         expect(&["--map", "key=url"], &text, 254, "which of their parts");
     }
+    let made = on_two_keys(["/kv?cmd=put+K", "/kv?cmd=get+K"], "correct");
+    for text in in_both_forms(&made[..4]) {
+        expect(&[], &text, 254, "which of their parts");
+    }
 }
 
 #[test]
@@ -221,6 +225,7 @@ fn a_harmless_part_of_a_route_changes_no_verdict() {
     for part in [
         "?client=N",
         "?zq=U",
+        "?zq=cN-U",
         "/U",
         "?via=nN&attempt=N",
         "/nN",

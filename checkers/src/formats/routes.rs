@@ -72,6 +72,12 @@ impl<'r> Route<'r> {
         Some(key.trim_start_matches('/'))
     }
 
+    /// The segments and the values of parameters that could be keys.
+    fn texts(self) -> impl Iterator<Item = &'r str> {
+        let values = self.possible_keys().map(|(_, text)| text);
+        self.segments().chain(values).filter(|text| !is_node(text))
+    }
+
     /// The parameters that are neither arguments nor circumstances.
     fn possible_keys(self) -> impl Iterator<Item = (&'r str, &'r str)> {
         const ARGUMENTS: [Role; 3] = [Role::Value, Role::Old, Role::New];
@@ -137,10 +143,21 @@ pub(super) fn keep_functions_apart(requests: &[Request]) -> bool {
     !overlap(requests.iter().map(|(f, route)| (*f, route.path)))
 }
 
-/// Whether no read has the path of an update, so that the paths cannot be the keys.
-pub(super) fn keep_reads_apart(requests: &[Request]) -> bool {
-    let kind = |f| if Usage::of(f) == Some(Usage::Reads) { "read" } else { "update" };
-    !overlap(requests.iter().map(|(f, route)| (kind(f), route.path)))
+/// Whether two functions have parts that differ only in words that never vary, as `a.json` and `a`
+/// do. In a short history, such a part need not repeat.
+pub(super) fn have_two_spellings<'r>(requests: &[Request<'r>]) -> bool {
+    let words = |text: &'r str| text.split(|sign: char| !sign.is_alphanumeric());
+    let varying = varying(requests, |(_, route)| route.texts().flat_map(words));
+    let mut spellings = FxHashMap::default();
+    requests.iter().any(|(f, route)| {
+        route.texts().any(|text| {
+            let core = Vec::from_iter(words(text).filter(|word| varying.contains(word)));
+            !core.is_empty() && {
+                let (first_f, first_text) = *spellings.entry(core).or_insert((f, text));
+                first_f != f && first_text != text
+            }
+        })
+    })
 }
 
 /// What varies in the routes of one field.
@@ -164,8 +181,7 @@ impl Routes {
         }
         let mut counts = FxHashMap::<&str, usize>::default();
         for (_, route) in requests {
-            let texts = route.possible_keys().map(|(_, text)| text);
-            for text in FxHashSet::from_iter(route.segments().chain(texts)) {
+            for text in FxHashSet::from_iter(route.texts()) {
                 *counts.entry(text).or_default() += 1;
             }
         }
@@ -199,9 +215,8 @@ impl Routes {
             parts.extend(keys.map(|(_, text)| text));
         }
         if parts.is_empty() {
-            let texts = route.possible_keys().map(|(_, text)| text);
             let is_key = |text: &&str| self.segments.contains(*text) || self.values.contains(*text);
-            parts.extend(route.segments_for(f).chain(texts).filter(is_key));
+            parts.extend(route.texts().filter(is_key));
         }
         parts
     }
@@ -230,6 +245,7 @@ impl Routes {
         }
         let is_constant = self.segments.is_empty() && self.parameters.is_empty();
         (is_constant || fixed.len() <= 1)
+            && (fixed.is_empty() || !have_two_spellings(requests))
             && overlap(requests.iter().map(|own| (own.0, self.key(*own))))
     }
 }

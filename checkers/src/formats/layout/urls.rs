@@ -96,6 +96,7 @@ impl<'t> Field<'t> {
             }
         }
         has_repeats && (is_nested || !self.routes.agree(&self.requests))
+            || routes::have_two_spellings(&self.requests)
     }
 
     /// Offers each part as the key, and the whole field in each of these roles.
@@ -122,7 +123,8 @@ impl<'t> Field<'t> {
         let mut names = self.varying_parts();
         names.retain(|name| table.find(&path_of(name)).is_none());
         let mut unused = Unused::default();
-        let whole = unused.add(&column.path, &column.name);
+        // A name such as `endpoint` speaks of the host, which is left out.
+        let whole = unused.add(&column.path, "route");
         let numbered = names.iter().map(|name| unused.add(&path_of(name), name));
         let numbers = Vec::from_iter(numbered);
         watch::records((data, calls, clock), None, &mut unused, |row, call| {
@@ -172,11 +174,10 @@ pub(super) fn of_key(
     let fields = fields.filter(|at| !Role::Key.fits(&table.columns[*at].name));
     let fields = fields.filter_map(|at| Field::of(table, calls, at));
     for field in fields.filter(|field| !field.are_keys) {
-        if field.routes.agree(&field.requests) {
-            all.push((field.at, field.routes));
-        } else if routes::are_routes(&field.requests) || routes::keep_reads_apart(&field.requests) {
+        if !field.routes.agree(&field.requests) {
             return Err(field.refusal(table, &[]));
         }
+        all.push((field.at, field.routes));
     }
     Ok(all)
 }
