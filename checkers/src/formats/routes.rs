@@ -87,6 +87,10 @@ impl<'r> Route<'r> {
     }
 }
 
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|sign: char| !sign.is_alphanumeric())
+}
+
 fn is_node(text: &str) -> bool {
     names_node(&Value::str(text))
 }
@@ -145,8 +149,7 @@ pub(super) fn keep_functions_apart(requests: &[Request]) -> bool {
 
 /// Whether two functions have parts that differ only in words that never vary, as `a.json` and `a`
 /// do. In a short history, such a part need not repeat.
-pub(super) fn have_two_spellings<'r>(requests: &[Request<'r>]) -> bool {
-    let words = |text: &'r str| text.split(|sign: char| !sign.is_alphanumeric());
+fn have_two_spellings(requests: &[Request]) -> bool {
     let varying = varying(requests, |(_, route)| route.texts().flat_map(words));
     let mut spellings = FxHashMap::default();
     requests.iter().any(|(f, route)| {
@@ -245,8 +248,21 @@ impl Routes {
         }
         let is_constant = self.segments.is_empty() && self.parameters.is_empty();
         (is_constant || fixed.len() <= 1)
-            && (fixed.is_empty() || !have_two_spellings(requests))
+            && (fixed.is_empty() && !self.has_only_parameters() || !have_two_spellings(requests))
             && overlap(requests.iter().map(|own| (own.0, self.key(*own))))
+    }
+
+    /// Whether the routes may hold a key that is neither one part nor the whole.
+    pub fn may_hide_key(&self, requests: &[Request]) -> bool {
+        let keys = Vec::from_iter(requests.iter().map(|request| self.parts_of_key(*request)));
+        let has_keys = keys.iter().any(|parts| !parts.is_empty());
+        // The ID of a request never repeats, so it is no key.
+        let mut seen = FxHashSet::default();
+        let is_keyed = !self.parameters.is_empty()
+            || keys.iter().flatten().any(|part| !seen.insert(part))
+            || (requests.iter()).any(|(_, route)| route.named_key().is_some());
+        let is_plain = keys.iter().all(|parts| parts.len() == 1) && self.agree(requests);
+        has_keys && is_keyed && !is_plain || have_two_spellings(requests)
     }
 }
 

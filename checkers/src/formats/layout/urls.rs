@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::calls::{Call, Calls};
 use super::clock::Clock;
@@ -83,20 +83,6 @@ impl<'t> Field<'t> {
             }
         }
         names
-    }
-
-    /// Whether the routes may hold a key that no reading finds. IDs of requests never repeat.
-    fn may_hide_key(&self) -> bool {
-        let (mut seen, mut has_repeats, mut is_nested) = (FxHashSet::default(), false, false);
-        for request in &self.requests {
-            let parts = FxHashSet::from_iter(self.routes.parts_of_key(*request));
-            is_nested |= parts.len() > 1;
-            for part in parts {
-                has_repeats |= !seen.insert(part);
-            }
-        }
-        has_repeats && (is_nested || !self.routes.agree(&self.requests))
-            || routes::have_two_spellings(&self.requests)
     }
 
     /// Offers each part as the key, and the whole field in each of these roles.
@@ -202,7 +188,7 @@ pub(super) fn settle(
         let own = field.rivals((data, calls, clock), keys);
         let is_unchecked = !table.map.checks_rivals && !roles.are_standard && !own.is_empty();
         let lacks_key = keys.is_empty() && !field.are_keys && !calls.all.iter().any(holds_keys);
-        if lacks_key && (is_unchecked || field.may_hide_key()) {
+        if lacks_key && (is_unchecked || field.routes.may_hide_key(&field.requests)) {
             let has_key = field.routes.agree(&field.requests);
             let whole = if has_key { &[Role::Ignore, Role::Key][..] } else { &[Role::Ignore] };
             return Err(field.refusal(table, whole));
