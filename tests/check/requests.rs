@@ -248,3 +248,81 @@ fn a_parameter_may_be_a_further_part_of_the_key() {
     expect(&[], &text, 2, "key=key,key=url");
     expect(&["--map", "key=key,key=url.tenant"], &text, 0, "valid");
 }
+
+#[test]
+fn every_function_needs_a_part_with_its_key() {
+    let made = on_two_keys(["http://n1/kv?name=K", "http://n1/kv?q=K"], "correct");
+    for text in in_both_forms(&made) {
+        expect(
+            &["--map", "key=url.name"],
+            &text,
+            254,
+            "key=url.q,key=url.name",
+        );
+    }
+}
+
+#[test]
+fn a_path_is_a_route_if_only_some_calls_have_a_query() {
+    let mut made = on_two_keys(["/kv/K"; 2], "correct");
+    made[2].1 += "?consistent";
+    for text in in_both_forms(&made) {
+        expect(&["--map", "key=url"], &text, 0, "valid");
+    }
+}
+
+#[test]
+fn a_bucket_may_be_in_the_host() {
+    for (store, exit) in [("correct", 0), ("ignores keys", 1)] {
+        let made = on_two_keys(["http://K.store.example/a"; 2], store);
+        for text in in_both_forms(&made) {
+            expect(&["--map", "key=url,key=url.host"], &text, exit, "");
+        }
+    }
+}
+
+#[test]
+fn a_segment_beside_the_key_may_be_a_numbered_tenant() {
+    let mut made = on_two_keys(["/tenants/K/keys/a"; 2], "ignores keys");
+    for (_, url, _) in &mut made {
+        *url = url.replace("/x/", "/1/").replace("/y/", "/2/");
+    }
+    for text in in_both_forms(&made) {
+        expect(&["--map", "key=url.3"], &text, 2, "key=url.3,key=url.1");
+    }
+}
+
+#[test]
+fn a_request_line_has_the_function_and_a_key_with_escapes() {
+    for (last, exit) in [(2, 0), (1, 1)] {
+        let made = [
+            ("PUT /kv/a:b", 1),
+            ("PUT /kv/a%3Ab", 2),
+            ("GET /kv/a:b", last),
+        ];
+        let record = |(line, value)| format!(r#""line":"{line} HTTP/1.1","value":{value}"#);
+        expect(
+            &["--map", "f=line.method,key=line"],
+            &history(made.map(record)),
+            exit,
+            "",
+        );
+    }
+}
+
+#[test]
+fn a_value_may_be_named_by_its_key() {
+    for (last, exit) in [("v", 0), ("", 1)] {
+        let text = calls(&[
+            r#""op":"get","key":"a","response":{"a":""}"#,
+            r#""op":"put","key":"a","body":{"a":"v"}"#,
+            &format!(r#""op":"get","key":"a","response":{{"a":"{last}"}}"#),
+        ]);
+        expect(
+            &["--map", r#"value=body,result=response,nil="""#],
+            &text,
+            exit,
+            "",
+        );
+    }
+}

@@ -221,6 +221,7 @@ impl Layout {
         arguments::unwrap(&mut table, &roles, &calls);
         keys::find_repeated((&table, &mut roles), &calls);
         roles.routes = urls::of_key((&table, &roles), &calls)?;
+        roles.are_values_named = keys::name_values((&table, &roles), &calls);
         versions::find(&table, &mut roles, &calls);
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;

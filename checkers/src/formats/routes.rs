@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 
+use percent_encoding::percent_decode_str;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::lexicon::{Role, Usage};
@@ -19,6 +20,8 @@ pub(super) type Request<'r> = (&'r str, Route<'r>);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Route<'r> {
+    method: &'r str,
+    host: &'r str,
     path: &'r str,
     query: &'r str,
     /// Whether the text is only a path, which may also be a key as it stands.
@@ -38,9 +41,11 @@ impl<'r> Route<'r> {
         let is_route = after_scheme.is_some() || host.is_empty() || has_port;
         let (path, query) = route.split_once('?').unwrap_or((route, ""));
         (is_route && route.len() > 1).then_some(Route {
+            method: line.map_or("", |(method, _)| method),
+            host,
             path,
             query,
-            is_bare: path == text,
+            is_bare: path == text && !path.contains('%'),
         })
     }
 
@@ -53,11 +58,16 @@ impl<'r> Route<'r> {
         parts.map(|part| part.split_once('=').unwrap_or((NAMELESS, part)))
     }
 
-    /// The segments by their positions, and the parameters, under their names in a map.
+    /// All parts, under their names in a map. The name of a segment is its position.
     pub fn parts(self) -> impl Iterator<Item = (Cow<'r, str>, &'r str)> {
         let segments = self.segments().enumerate();
         let segments = segments.map(|(position, text)| (position.to_string().into(), text));
-        segments.chain(self.parameters().map(|(name, text)| (name.into(), text)))
+        let others = [("host", self.host), ("method", self.method)].into_iter();
+        let others = others.filter(move |(name, text)| {
+            !text.is_empty() && self.parameters().all(|(own, _)| own != *name)
+        });
+        let named = self.parameters().chain(others);
+        segments.chain(named.map(|(name, text)| (name.into(), text)))
     }
 
     /// The segments without the one that names the function `f`.
@@ -91,6 +101,11 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|sign: char| !sign.is_alphanumeric())
 }
 
+/// Escapes that are no UTF-8 stay, so that different keys stay different.
+fn decoded(text: &str) -> Cow<'_, str> {
+    (percent_decode_str(text).decode_utf8()).unwrap_or(text.into())
+}
+
 fn is_node(text: &str) -> bool {
     names_node(&Value::str(text))
 }
@@ -99,7 +114,7 @@ fn is_node(text: &str) -> bool {
 pub(super) fn value_of(text: &str) -> Value {
     let number = text.parse().ok();
     let number = number.filter(|number: &i64| number.to_string() == text);
-    number.map_or_else(|| Value::str(text), Value::Int)
+    number.map_or_else(|| Value::str(&decoded(text)), Value::Int)
 }
 
 /// The items that some calls of a function have, and others lack.
@@ -136,10 +151,11 @@ fn overlap<'r, Key: Eq + std::hash::Hash>(keys: impl Iterator<Item = (&'r str, K
 pub(super) fn are_routes(requests: &[Request]) -> bool {
     let mut by_function = FxHashMap::default();
     for (f, route) in requests {
-        let names_function = || route.segments().any(|own| own.eq_ignore_ascii_case(f));
-        *by_function.entry(f).or_insert(true) &= !route.is_bare || names_function();
+        let names_function = route.segments().any(|own| own.eq_ignore_ascii_case(f));
+        *by_function.entry(f).or_insert(true) &= names_function;
     }
-    by_function.into_values().any(|has_routes| has_routes)
+    requests.iter().any(|(_, route)| !route.is_bare)
+        || by_function.into_values().any(|has_routes| has_routes)
 }
 
 /// Whether paths that differ by function may still be routes to the same keys.
@@ -229,10 +245,10 @@ impl Routes {
             [] => {
                 let segments = route.segments_for(f);
                 let last = segments.filter(|text| Usage::of(text).is_none()).last();
-                last.unwrap_or("/").to_owned()
+                decoded(last.unwrap_or("/")).into_owned()
             }
-            [key] => (*key).to_owned(),
-            nested => format!("/{}", nested.join("/")),
+            [key] => decoded(key).into_owned(),
+            nested => format!("/{}", decoded(&nested.join("/"))),
         }
     }
 

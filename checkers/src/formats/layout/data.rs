@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use super::calls::{Call, Calls};
 use super::functions::Function;
 use super::habits::Habits;
+use super::keys::only_member;
 use super::parts;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
@@ -73,7 +74,8 @@ impl Data<'_> {
                 return None;
             }
         }
-        Some(value)
+        let member = self.roles.are_values_named.then(|| only_member(&value));
+        Some(member.flatten().map_or(value, |(_, own)| Cow::Owned(own)))
     }
 
     /// The field with this role that has a value in the record. Zero yields to other values.

@@ -1,4 +1,4 @@
-//! Finds the responses that repeat another key than that of their request.
+//! Finds where a call repeats its key, and the responses that have another one than their request.
 
 use rustc_hash::FxHashMap;
 
@@ -6,7 +6,7 @@ use super::calls::{Call, Calls};
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::roles::uses::is_key_of_answer;
-use super::table::{Col, Table};
+use super::table::{Col, Table, opened};
 use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, word_of};
 use crate::history::Value;
@@ -171,6 +171,39 @@ pub(super) fn find_repeated((table, roles): (&Table, &mut Roles), calls: &Calls)
             _ => {}
         }
     }
+}
+
+/// The name and the value of the only member of an object, which may be in a text.
+pub(super) fn only_member(value: &Value) -> Option<(Value, Value)> {
+    let text = value.as_name().filter(|text| text.starts_with('{'));
+    let inside = text.and_then(opened);
+    match inside.as_ref().unwrap_or(value) {
+        Value::Map(members) if members.len() == 1 => members.first().cloned(),
+        _ => None,
+    }
+}
+
+/// Whether the values and the results have objects, and all are like `{"KEY": VALUE}`.
+pub(super) fn name_values((table, roles): (&Table, &Roles), calls: &Calls) -> bool {
+    let mut has_objects = false;
+    for call in &calls.all {
+        let fields = [Role::Value, Role::Result].map(|role| roles.all(role));
+        let places =
+            (call.rows()).flat_map(|row| fields.into_iter().flatten().map(move |at| (row, *at)));
+        for value in places.filter_map(|(row, at)| table.whole(row, at)) {
+            match only_member(&value) {
+                Some((name, _)) if has_named_key(table, roles, call, &name) => has_objects = true,
+                None if !matches!(*value, Value::Map(_)) => {}
+                _ => return false,
+            }
+        }
+    }
+    has_objects
+}
+
+fn has_named_key(table: &Table, roles: &Roles, call: &Call, name: &Value) -> bool {
+    let mut keys = (roles.all(Role::Key).iter()).flat_map(|at| cells(table, call, *at));
+    keys.any(|key| word_of(key) == word_of(name) || names(key, name))
 }
 
 /// The part of a response that shows it to be for another key.

@@ -132,7 +132,7 @@ pub(super) fn settle(
         }
         rivals.extend(may_hold_data.then(|| as_role(&column.path, Role::Result, "the result")));
         rivals.extend(as_arguments(roles, &column.path, spread).filter(|_| !is_incidental));
-        rivals.extend(Reading::offer(&column.path, readings));
+        rivals.extend(urls::with_parts(table, calls, at, readings));
     }
     rivals.extend(as_keys((data, calls, clock), &keys, &routes));
     rivals.extend(of_routes);

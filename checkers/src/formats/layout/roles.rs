@@ -53,6 +53,8 @@ pub(super) struct Roles {
     pub repeated_keys: Vec<Col>,
     /// The fields of the key that hold the routes of requests.
     pub routes: Vec<(Col, Routes)>,
+    /// Whether each value is the only member of an object, under the name of its key.
+    pub are_values_named: bool,
     /// The store's own statuses with which writes have failed.
     pub causes: Vec<(Col, Value)>,
 }
@@ -67,6 +69,7 @@ impl Roles {
             value_is_asked: false,
             repeated_keys: Vec::new(),
             routes: Vec::new(),
+            are_values_named: false,
             causes: Vec::new(),
             are_standard: ["type", "process", "f"].into_iter().all(is_there),
         };

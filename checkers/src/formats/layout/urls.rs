@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::{Call, Calls};
 use super::clock::Clock;
@@ -85,11 +85,17 @@ impl<'t> Field<'t> {
         names
     }
 
+    /// The entries that make one of those parts the key.
+    fn as_keys(&self, table: &Table) -> impl Iterator<Item = Map> {
+        let path = &table.columns[self.at].path;
+        let parts = self.varying_parts().into_iter();
+        parts.map(move |name| Map::of_field(Role::Key, &format!("{path}.{name}")))
+    }
+
     /// Offers each part as the key, and the whole field in each of these roles.
     fn refusal(&self, table: &Table, roles: &[Role]) -> Refusal {
         let path = &table.columns[self.at].path;
-        let parts = self.varying_parts().into_iter();
-        let parts = parts.map(|name| Map::of_field(Role::Key, &format!("{path}.{name}")));
+        let parts = self.as_keys(table);
         let whole = roles.iter().map(|role| Map::of_field(*role, path));
         let found = format!("routes in `{path}` that do not show which of their parts is the key");
         let expected = "to know the segment, counted from 0, or the parameter; if it differs by \
@@ -125,11 +131,14 @@ impl<'t> Field<'t> {
             let parts = request.1.parts().filter(|(_, text)| !used.contains(text));
             let parts = parts.filter_map(|(name, text)| {
                 let number = numbers[names.iter().position(|own| *own == name)?];
-                Some((number, routes::value_of(text)))
+                // A segment beside the key is likely its directory, even if it is a number.
+                let is_directory = !keys.is_empty() && name.parse::<usize>().is_ok();
+                Some((number, as_value(text, is_directory)))
             });
+            let is_path = !self.routes.has_only_parameters();
             let own_key = is_whole_open.then(|| self.routes.key(request));
             let own_key = own_key.filter(|own| *own != key);
-            let values = parts.chain(own_key.map(|own| (whole, self.as_value(&own))));
+            let values = parts.chain(own_key.map(|own| (whole, as_value(&own, is_path))));
             Vec::from_iter(values.map(|(number, value)| (number, Cow::Owned(value))))
         });
         let paths = names.iter().map(|name| path_of(name));
@@ -139,15 +148,60 @@ impl<'t> Field<'t> {
         let fields = fields.chain(numbers.iter().copied().zip(paths));
         fields.flat_map(offer).collect()
     }
+}
 
-    /// A path that varies is more likely a key than a parameter is, and its spelling says so.
-    fn as_value(&self, key: &str) -> Value {
-        let value = routes::value_of(key);
-        if self.routes.has_only_parameters() || unused::names_node(&value) {
-            return value;
-        }
-        Value::str(&format!("/{}", key.trim_start_matches('/')))
+/// A part of a path is more likely a key than a parameter is, and its spelling says so.
+fn as_value(text: &str, is_path: bool) -> Value {
+    let value = routes::value_of(text);
+    if !is_path || unused::names_node(&value) {
+        return value;
     }
+    Value::str(&format!("/{}", text.trim_start_matches('/')))
+}
+
+/// Offers the readings of a field. The question whether a path is the key also names its parts.
+pub(super) fn with_parts(
+    table: &Table,
+    calls: &Calls,
+    at: Col,
+    readings: Vec<Reading>,
+) -> Vec<Rival> {
+    let mut rivals = Reading::offer(&table.columns[at].path, readings);
+    let Some(field) = Field::of(table, calls, at) else {
+        return rivals;
+    };
+    let parts = Vec::from_iter(field.as_keys(table).map(|key| key.option()));
+    let is_of_key = |rival: &&mut Rival| parts.len() > 1 && rival.other.names(Role::Key);
+    for rival in rivals.iter_mut().filter(is_of_key) {
+        rival.question += &format!(" (a part of it would be {})", parts.join(" or "));
+    }
+    rivals
+}
+
+/// Refuses a function whose routes all lack the parts that the map names as the key.
+fn require_parts((table, roles): (&Table, &Roles), calls: &Calls) -> Settled<()> {
+    let keys = roles.all(Role::Key);
+    let mut fields = keys.iter().filter_map(|at| table.columns[*at].parent);
+    let Some(field) = fields.find_map(|at| Field::of(table, calls, at)) else {
+        return Ok(());
+    };
+    let has_key = |row| keys.iter().any(|at| table.whole(row, *at).is_some());
+    let keyed = calls.all.iter().filter(|call| call.rows().any(has_key));
+    let keyed = FxHashSet::from_iter(keyed.map(|call| call.f));
+    let mut lacking = calls.all.iter().filter(|call| !keyed.contains(&call.f));
+    let Some(row) = lacking.find_map(Call::asked) else {
+        return Ok(());
+    };
+    let words = [
+        "a function that never has a key",
+        "a part of its route for each function, or the key in a field of its own",
+    ];
+    let mut choices = Vec::from_iter(field.as_keys(table));
+    choices.retain(|part| !table.map.fields.contains(&part.fields[0]));
+    choices
+        .iter_mut()
+        .for_each(|part| part.add(&roles.entries_like(table, keys[0])));
+    Err(Refusal::of(table, row, words, choices))
 }
 
 /// The fields of the key that hold routes. One that is named like a key may hold URLs as data.
@@ -155,6 +209,7 @@ pub(super) fn of_key(
     (table, roles): (&Table, &Roles),
     calls: &Calls,
 ) -> Settled<Vec<(Col, Routes)>> {
+    require_parts((table, roles), calls)?;
     let mut all = Vec::new();
     let fields = roles.all(Role::Key).iter().copied();
     let fields = fields.filter(|at| !Role::Key.fits(&table.columns[*at].name));
