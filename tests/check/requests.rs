@@ -272,6 +272,23 @@ fn a_path_is_a_route_if_only_some_calls_have_a_query() {
 }
 
 #[test]
+fn a_key_in_a_route_may_have_spaces() {
+    for text in in_both_forms(&on_two_keys(["/kv/a%20K"; 2], "ignores keys")) {
+        expect(&[], &text, 2, "key=url");
+    }
+}
+
+#[test]
+fn a_call_that_was_never_sent_needs_no_route() {
+    let made = on_two_keys(["http://nN/kv/K"; 2], "correct").into_iter();
+    let sent = made.map(|(f, url, value)| format!(r#""op":"{f}","url":"{url}","value":{value}"#));
+    let unsent = ["put", "get"].map(|f| format!(r#""op":"{f}","error":"timeout","value":9"#));
+    let text = history(sent.chain(unsent));
+    expect(&[], &text, 2, "key=url");
+    expect(&["--map", "key=url"], &text, 0, "valid");
+}
+
+#[test]
 fn a_bucket_may_be_in_the_host() {
     for (store, exit) in [("correct", 0), ("ignores keys", 1)] {
         let made = on_two_keys(["http://K.store.example/a"; 2], store);
@@ -301,6 +318,7 @@ fn a_request_line_has_the_function_and_a_key_with_escapes() {
             ("GET /kv/a:b", last),
         ];
         let record = |(line, value)| format!(r#""line":"{line} HTTP/1.1","value":{value}"#);
+        expect(&[], &history(made.map(record)), 254, "f=line.method");
         expect(
             &["--map", "f=line.method,key=line"],
             &history(made.map(record)),

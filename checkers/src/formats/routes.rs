@@ -49,6 +49,10 @@ impl<'r> Route<'r> {
         })
     }
 
+    pub fn has_method(self) -> bool {
+        !self.method.is_empty()
+    }
+
     fn segments(self) -> impl Iterator<Item = &'r str> {
         self.path.split('/').filter(|segment| !segment.is_empty())
     }

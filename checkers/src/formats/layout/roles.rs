@@ -442,7 +442,10 @@ impl Roles {
                 "an operation without `f`",
                 "a field that names its function",
             ];
-            (words, offer(Role::F, is_words).collect())
+            let methods = left
+                .iter()
+                .filter_map(|(_, column)| uses::method_in(column));
+            (words, methods.chain(offer(Role::F, is_words)).collect())
         } else {
             return Ok(());
         };

@@ -34,26 +34,24 @@ struct Field<'t> {
 }
 
 fn request<'t>(table: &'t Table, calls: &'t Calls, call: &Call, at: Col) -> Option<Request<'t>> {
-    let text = table.cell(call.asked()?, at)?.as_name()?;
+    let text = call.rows().find_map(|row| table.cell(row, at)?.as_name())?;
     let function = &calls.functions.all[call.f as usize];
     Some((function.name_in_map(), Route::of(text)?))
 }
 
 impl<'t> Field<'t> {
-    /// All calls of some function must have a route.
+    /// Most calls of some function must have a route.
     fn of(table: &'t Table, calls: &'t Calls, at: Col) -> Option<Field<'t>> {
         let mut words = table.columns[at].words.iter();
         words.find_map(|word| Route::of(word.as_name()?))?;
-        let (mut requests, mut first, mut are_complete) = (Vec::new(), None, FxHashMap::default());
+        let (mut requests, mut first, mut balances) = (Vec::new(), None, FxHashMap::default());
         for call in &calls.all {
             let request = request(table, calls, call, at);
-            *are_complete.entry(call.f).or_insert(true) &= request.is_some();
-            first = first.or(request.and(call.asked()));
+            *balances.entry(call.f).or_insert(0) += if request.is_some() { 1 } else { -1 };
+            first = first.or(request.and(call.rows().next()));
             requests.extend(request);
         }
-        are_complete
-            .into_values()
-            .find(|is_complete| *is_complete)?;
+        balances.into_values().find(|balance| *balance > 0)?;
         let are_routes = routes::are_routes(&requests) || routes::keep_functions_apart(&requests);
         Some(Field {
             at,
@@ -152,7 +150,9 @@ impl<'t> Field<'t> {
 
 /// A part of a path is more likely a key than a parameter is, and its spelling says so.
 fn as_value(text: &str, is_path: bool) -> Value {
-    let value = routes::value_of(text);
+    // With its spaces, a key would pass for a message.
+    let text = word_of(&routes::value_of(text)).replace(' ', "+");
+    let value = routes::value_of(&text);
     if !is_path || unused::names_node(&value) {
         return value;
     }

@@ -3,7 +3,8 @@
 use super::Roles;
 use crate::formats::layout::table::{Col, Column, Table};
 use crate::formats::lexicon::{self, Role, Usage};
-use crate::formats::map::word_of;
+use crate::formats::map::{Map, word_of};
+use crate::formats::routes::Route;
 use crate::formats::times::Written;
 use crate::formats::unused::names_node;
 use crate::history::Value;
@@ -58,6 +59,17 @@ pub(super) fn find_empty_results(table: &Table, roles: &mut Roles) {
             roles.give(at, Role::Result);
         }
     }
+}
+
+/// The entry that takes the function from lines such as `GET /kv/a HTTP/1.1`.
+pub(super) fn method_in(column: &Column) -> Option<Map> {
+    let is_line = |value: &Value| {
+        value
+            .as_name()
+            .and_then(Route::of)
+            .is_some_and(Route::has_method)
+    };
+    (column.all(is_line)).then(|| Map::of_field(Role::F, &format!("{}.method", column.path)))
 }
 
 /// Whether a logger has written the field, as in `caller: kv/client.go:41`.
