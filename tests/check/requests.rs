@@ -289,6 +289,31 @@ fn a_call_that_was_never_sent_needs_no_route() {
 }
 
 #[test]
+fn a_key_in_a_route_may_be_named_like_a_node() {
+    let mut made = on_two_keys(["http://store/kv/K/state"; 2], "correct");
+    for (_, url, _) in &mut made {
+        *url = url.replace("/x/", "/n1/").replace("/y/", "/n2/");
+    }
+    for text in in_both_forms(&made) {
+        expect(&[], &text, 2, "key=url");
+        expect(&["--map", "key=url"], &text, 0, "valid");
+    }
+}
+
+#[test]
+fn a_function_may_keep_to_its_own_directory() {
+    let text = calls(&[
+        r#""op":"put","path":"/a/x","value":1"#,
+        r#""op":"put","path":"/a/y","value":2"#,
+        r#""op":"delete","path":"/b/x""#,
+        r#""op":"delete","path":"/b/y""#,
+        r#""op":"get","path":"/a/x","value":1"#,
+        r#""op":"get","path":"/a/y","value":2"#,
+    ]);
+    expect(&["--map", "key=path"], &text, 0, "valid");
+}
+
+#[test]
 fn a_bucket_may_be_in_the_host() {
     for (store, exit) in [("correct", 0), ("ignores keys", 1)] {
         let made = on_two_keys(["http://K.store.example/a"; 2], store);

@@ -167,6 +167,12 @@ pub(super) fn keep_functions_apart(requests: &[Request]) -> bool {
     !overlap(requests.iter().map(|(f, route)| (*f, route.path)))
 }
 
+/// Whether no read has the path of an update, so that the paths cannot be the keys.
+pub(super) fn keep_reads_apart(requests: &[Request]) -> bool {
+    let kind = |f| if Usage::of(f) == Some(Usage::Reads) { "read" } else { "update" };
+    !overlap(requests.iter().map(|(f, route)| (kind(f), route.path)))
+}
+
 /// Whether two functions have parts that differ only in words that never vary, as `a.json` and `a`
 /// do. In a short history, such a part need not repeat.
 fn have_two_spellings(requests: &[Request]) -> bool {
@@ -194,8 +200,7 @@ pub(super) struct Routes {
 
 impl Routes {
     pub fn of(requests: &[Request]) -> Routes {
-        let mut segments = varying(requests, |(f, route)| route.segments_for(f));
-        segments.retain(|segment| !is_node(segment));
+        let segments = varying(requests, |(f, route)| route.segments_for(f));
         let mut parameters = varying(requests, |(_, route)| route.possible_keys());
         if segments.is_empty() && parameters.is_empty() {
             let as_one = Vec::from_iter(requests.iter().map(|(_, route)| ("", *route)));
@@ -217,6 +222,11 @@ impl Routes {
             values: values.map(|(_, text)| (*text).to_owned()).collect(),
             parameters: names,
         }
+    }
+
+    /// Whether only segments such as `n1` vary.
+    pub fn has_only_nodes(&self) -> bool {
+        !self.segments.is_empty() && self.segments.iter().all(|segment| is_node(segment))
     }
 
     /// Whether parameters vary, and no segment does.

@@ -52,7 +52,7 @@ impl<'t> Field<'t> {
             requests.extend(request);
         }
         balances.into_values().find(|balance| *balance > 0)?;
-        let are_routes = routes::are_routes(&requests) || routes::keep_functions_apart(&requests);
+        let are_routes = routes::are_routes(&requests) || routes::keep_reads_apart(&requests);
         Some(Field {
             at,
             are_keys: !are_routes,
@@ -130,7 +130,9 @@ impl<'t> Field<'t> {
             let parts = parts.filter_map(|(name, text)| {
                 let number = numbers[names.iter().position(|own| *own == name)?];
                 // A segment beside the key is likely its directory, even if it is a number.
-                let is_directory = !keys.is_empty() && name.parse::<usize>().is_ok();
+                let is_directory = !keys.is_empty()
+                    && name.parse::<usize>().is_ok()
+                    && !unused::names_node(&Value::str(text));
                 Some((number, as_value(text, is_directory)))
             });
             let is_path = !self.routes.has_only_parameters();
@@ -144,7 +146,12 @@ impl<'t> Field<'t> {
         let offer =
             |(number, path): (usize, String)| Reading::offer(&path, unused.as_key(number, keys));
         let fields = fields.chain(numbers.iter().copied().zip(paths));
-        fields.flat_map(offer).collect()
+        let mut rivals = Vec::from_iter(fields.flat_map(offer));
+        // A path may name a node's record or the node that serves it, which must not accuse.
+        let of_whole = Map::of_field(Role::Ignore, &column.path);
+        let has_only_nodes = self.routes.has_only_nodes();
+        rivals.retain(|rival| !(has_only_nodes && rival.is_stricter && rival.this == of_whole));
+        rivals
     }
 }
 
@@ -153,7 +160,7 @@ fn as_value(text: &str, is_path: bool) -> Value {
     // With its spaces, a key would pass for a message.
     let text = word_of(&routes::value_of(text)).replace(' ', "+");
     let value = routes::value_of(&text);
-    if !is_path || unused::names_node(&value) {
+    if !is_path {
         return value;
     }
     Value::str(&format!("/{}", text.trim_start_matches('/')))
@@ -242,8 +249,14 @@ pub(super) fn settle(
     for field in fields.filter_map(|at| Field::of(table, calls, at)) {
         let own = field.rivals((data, calls, clock), keys);
         let is_unchecked = !table.map.checks_rivals && !roles.are_standard && !own.is_empty();
-        let lacks_key = keys.is_empty() && !field.are_keys && !calls.all.iter().any(holds_keys);
-        if lacks_key && (is_unchecked || field.routes.may_hide_key(&field.requests)) {
+        let lacks_key = keys.is_empty() && !calls.all.iter().any(holds_keys);
+        let is_unclear = || {
+            if field.are_keys {
+                return routes::keep_functions_apart(&field.requests);
+            }
+            is_unchecked || field.routes.may_hide_key(&field.requests)
+        };
+        if lacks_key && is_unclear() {
             let has_key = field.routes.agree(&field.requests);
             let whole = if has_key { &[Role::Ignore, Role::Key][..] } else { &[Role::Ignore] };
             return Err(field.refusal(table, whole));
