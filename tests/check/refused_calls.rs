@@ -440,3 +440,18 @@ fn null_from_a_delete_is_judged_if_writes_answer_the_previous_value() {
         );
     }
 }
+
+#[test]
+fn a_flag_of_reads_that_is_always_false_may_say_that_they_found_nothing() {
+    let text = r#"{"stage":"invoke","client":0,"op":"put","value":1}
+{"stage":"ok","client":0,"op":"put","response":{"result":null}}
+{"stage":"invoke","client":0,"op":"put","value":2}
+{"stage":"ok","client":0,"op":"put","response":{"result":null}}
+{"stage":"invoke","client":0,"op":"get"}
+{"stage":"fail","client":0,"op":"get","response":{"hit":false,"result":null}}
+{"stage":"invoke","client":0,"op":"get"}
+{"stage":"ok","client":0,"op":"get","response":{"hit":false,"result":null}}
+"#;
+    expect(&[], text, 2, "found=response.hit");
+    expect(&["--map", "found=response.hit"], text, 1, "");
+}

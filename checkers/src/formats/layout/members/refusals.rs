@@ -176,9 +176,17 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
         member.is_mostly_flags()
             && (member.function.usage == Usage::Swaps || member.function.removes())
     };
-    let is_flag = role.is_none() && !lexicon::is_trouble(path) && members.iter().any(may_decline);
-    let as_flag = Map::of_field(Role::Applied, path).option();
-    let third = if is_flag { format!(" (it could also be {as_flag})") } else { String::new() };
+    let may_find = |(member, _): &(&Member, Groups)| {
+        member.is_mostly_flags() && member.function.usage == Usage::Reads
+    };
+    let flags = [
+        members.iter().any(may_decline).then_some(Role::Applied),
+        members.iter().all(may_find).then_some(Role::Found),
+    ];
+    let flag = flags.into_iter().flatten().next();
+    let flag = flag.filter(|_| role.is_none() && !lexicon::is_trouble(path));
+    let as_flag = |role| format!(" (it could also be {})", Map::of_field(role, path).option());
+    let third = flag.map(as_flag).unwrap_or_default();
     Rival {
         question: format!(
             "whether `{path}` says that an operation was refused{IF_NO_EFFECT}{third}"
