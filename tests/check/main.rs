@@ -21,6 +21,7 @@ mod readings;
 mod refusals;
 mod refused_calls;
 mod requests;
+mod routes;
 mod spellings;
 mod structs;
 mod unused;

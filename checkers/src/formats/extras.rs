@@ -4,11 +4,13 @@
 //! suggests a key, a result or a status that the event lacks sends the file to the reader of
 //! [layouts](super::layout). Any other is [unused](super::unused).
 
+use rustc_hash::FxHashMap;
+
 use super::error::{Foreign, ParseError, Parsed};
 use super::lexicon::{self, Role};
 use super::map::{Rival, result_of};
 use super::names::may_be_client;
-use super::routes::Route;
+use super::routes::{Route, Streamed};
 use super::times::Written;
 use super::unused::{self, End, Event, Reading, Unused};
 use crate::history::{Op, OpType, Process, Value};
@@ -38,6 +40,8 @@ pub(super) struct Extras {
     /// The fields, with the members of an object in place of the object.
     unused: Unused,
     paths: Vec<String>,
+    /// The fields in which invocations have routes, by their numbers.
+    routes: FxHashMap<usize, Streamed>,
     has_keys: bool,
     /// The first field such as `prev` that a write has answered with nil, and that function.
     replaced: Option<(String, String)>,
@@ -103,18 +107,7 @@ impl Extras {
     fn doubt(&mut self, op: &Op) -> Option<String> {
         let event = event(op)?;
         self.has_keys |= op.key.is_some();
-        let mut values = Vec::new();
-        let mut paths = Paths {
-            known: &mut self.paths,
-            unused: &mut self.unused,
-        };
-        paths.number(&self.current, "", 0, &mut values);
-        self.unused.see(event, &values);
-        // Only all routes together show which of their parts is a key.
-        let is_route = |value: &Value| value.as_name().and_then(Route::of).is_some();
-        if let Some((number, _)) = (values.iter()).find(|(_, own)| event.begins && is_route(own)) {
-            return Some(self.paths[*number].clone());
-        }
+        self.see_unused(op, event);
         self.see_nils(op);
         for (name, value) in self.current.iter().filter(|(_, value)| !value.is_nil()) {
             let Some(name) = name.as_name() else {
@@ -131,6 +124,42 @@ impl Extras {
             }
         }
         None
+    }
+
+    /// Shows the current fields to the rule for unused ones. A route counts by its parts.
+    fn see_unused(&mut self, op: &Op, event: Event) {
+        let mut values = Vec::new();
+        let mut paths = Paths {
+            known: &mut self.paths,
+            unused: &mut self.unused,
+        };
+        paths.number(&self.current, "", 0, &mut values);
+        let mut routes = Vec::new();
+        values.retain(|(number, value)| {
+            let Some(route) = value.as_name().and_then(Route::of) else {
+                return true;
+            };
+            if event.begins {
+                let streamed = self.routes.entry(*number).or_default();
+                routes.push((*number, streamed.see(op, event.holds_keys, route)));
+            }
+            !self.routes.contains_key(number)
+        });
+        for (number, (path, parameters)) in &routes {
+            values.push((*number, path));
+            let above = format!("{}.", paths.known[*number]);
+            paths.number(parameters, &above, LEVELS_MAX, &mut values);
+        }
+        self.unused.see(event, &values);
+    }
+
+    /// The fields whose routes can only be judged with the whole file in memory.
+    pub fn unclear_routes(&self) -> impl Iterator<Item = &str> {
+        let unclear = self
+            .routes
+            .iter()
+            .filter(|(_, routes)| routes.needs_whole_file);
+        unclear.map(|(number, _)| &*self.paths[*number])
     }
 
     /// Notes a field such as `prev` in which a write may say that it has replaced nothing.

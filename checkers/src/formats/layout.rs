@@ -263,7 +263,13 @@ impl Layout {
     fn settle_data(&mut self, guesses: &mut Guesses) -> Settled<()> {
         guesses.rivals.extend(self.events.arrangement.rivals());
         let gaps = self.gaps()?;
-        let (rivals, ignored) = leftovers::settle(&self.data(), &self.calls, &self.clock, &gaps)?;
+        let (rivals, ignored) = leftovers::settle(
+            &self.data(),
+            &self.calls,
+            &self.clock,
+            &gaps,
+            &mut guesses.doubts,
+        )?;
         for column in ignored {
             self.roles.give(column, Role::Ignore);
         }

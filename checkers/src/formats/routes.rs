@@ -3,6 +3,9 @@
 //! Each function may have its own way to spell a route, so the key is what varies among the calls
 //! of one function.
 
+mod hidden;
+mod streamed;
+
 use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
@@ -11,9 +14,14 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::lexicon::{Role, Usage};
 use super::unused::{is_incidental, names_node};
 use crate::history::Value;
+pub(super) use hidden::{Hidden, Sent};
+pub(super) use streamed::Streamed;
 
 /// The name of a parameter that has none, as in `/kv?a`.
 const NAMELESS: &str = "query";
+
+/// The most parts of the routes in one field that are told apart.
+pub(super) const PARTS_MAX: usize = 64;
 
 /// The function of a call, and its route.
 pub(super) type Request<'r> = (&'r str, Route<'r>);
@@ -59,7 +67,12 @@ impl<'r> Route<'r> {
 
     fn parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
         let parts = self.query.split('&').filter(|part| !part.is_empty());
-        parts.map(|part| part.split_once('=').unwrap_or((NAMELESS, part)))
+        let mut name = Some(NAMELESS);
+        // Only the first without a name can be a key. The others are flags, such as `stale`.
+        parts.map(move |part| {
+            let nameless = || name.take().map_or((part, "true"), |name| (name, part));
+            part.split_once('=').unwrap_or_else(nameless)
+        })
     }
 
     /// All parts, under their names in a map. The name of a segment is its position.
@@ -92,8 +105,14 @@ impl<'r> Route<'r> {
         self.segments().chain(values).filter(|text| !is_node(text))
     }
 
-    /// The parameters that are neither arguments nor circumstances.
+    /// The parameters that could be the whole key, as a flag cannot.
     fn possible_keys(self) -> impl Iterator<Item = (&'r str, &'r str)> {
+        self.open_parameters()
+            .filter(|(_, text)| flag(text).is_none())
+    }
+
+    /// The parameters that are neither arguments nor circumstances.
+    fn open_parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
         const ARGUMENTS: [Role; 3] = [Role::Value, Role::Old, Role::New];
         self.parameters().filter(|(name, text)| {
             !(ARGUMENTS.iter().any(|role| role.fits(name)) || is_incidental(name) || is_node(text))
@@ -118,7 +137,15 @@ fn is_node(text: &str) -> bool {
 pub(super) fn value_of(text: &str) -> Value {
     let number = text.parse().ok();
     let number = number.filter(|number: &i64| number.to_string() == text);
-    number.map_or_else(|| Value::str(&decoded(text)), Value::Int)
+    let typed = number
+        .map(Value::Int)
+        .or_else(|| flag(text).map(Value::Bool));
+    typed.unwrap_or_else(|| Value::str(&decoded(text)))
+}
+
+fn flag(text: &str) -> Option<bool> {
+    let spelled = |truth: &bool| text.eq_ignore_ascii_case(if *truth { "true" } else { "false" });
+    [false, true].into_iter().find(spelled)
 }
 
 /// The items that some calls of a function have, and others lack.
@@ -138,6 +165,50 @@ fn varying<'r, Item: Copy + Eq + std::hash::Hash, Items: Iterator<Item = Item>>(
     partial.map(|((_, item), _)| item).collect()
 }
 
+/// The segments that vary. If the order of the others tells two paths apart, those vary too.
+fn varying_segments<'r>(requests: &[Request<'r>]) -> FxHashSet<&'r str> {
+    let mut segments = varying(requests, |(f, route)| route.segments_for(f));
+    let mut firsts = FxHashMap::default();
+    let is_merged = |(f, route): &Request<'r>| {
+        let key = Vec::from_iter(route.segments_for(f).filter(|text| segments.contains(text)));
+        let first: &Route = firsts.entry((*f, key)).or_insert(*route);
+        first.segments_for(f).ne(route.segments_for(f))
+    };
+    if requests.iter().any(is_merged) {
+        let placed = varying(requests, |(f, route)| route.segments_for(f).enumerate());
+        segments.extend(placed.into_iter().map(|(_, text)| text));
+    }
+    segments
+}
+
+/// Whether a function works on one register, unlike one that lists keys or asks for a status.
+fn needs_key(f: &str) -> bool {
+    matches!(
+        Usage::of(f),
+        Some(Usage::Reads | Usage::Writes | Usage::Swaps)
+    )
+}
+
+/// Whether each function of a register has this parameter, or one of its values in another place.
+/// One that only some have is an option, such as the consistency of reads.
+fn is_common(requests: &[Request], name: &str, values: &FxHashSet<&str>) -> bool {
+    let mut by_function = FxHashMap::<&str, bool>::default();
+    for (f, route) in requests {
+        let has_key = by_function.entry(f).or_default();
+        *has_key = *has_key
+            || route.parameters().any(|(own, _)| own == name)
+            || route.texts().any(|text| values.contains(text));
+    }
+    (by_function.into_iter()).all(|(f, has_key)| has_key || !needs_key(f))
+}
+
+/// The texts that several calls have. The ID of a request is none of them.
+fn repeated<'r>(requests: &[Request<'r>]) -> FxHashSet<&'r str> {
+    let mut seen = FxHashSet::default();
+    let texts = (requests.iter()).flat_map(|(_, route)| FxHashSet::from_iter(route.texts()));
+    texts.filter(|text| !seen.insert(*text)).collect()
+}
+
 /// Whether each function has a key in common with another, unless it has only one.
 fn overlap<'r, Key: Eq + std::hash::Hash>(keys: impl Iterator<Item = (&'r str, Key)>) -> bool {
     let mut by_function = FxHashMap::<&str, FxHashSet<Key>>::default();
@@ -155,7 +226,9 @@ fn overlap<'r, Key: Eq + std::hash::Hash>(keys: impl Iterator<Item = (&'r str, K
 pub(super) fn are_routes(requests: &[Request]) -> bool {
     let mut by_function = FxHashMap::default();
     for (f, route) in requests {
-        let names_function = route.segments().any(|own| own.eq_ignore_ascii_case(f));
+        let is_like = |own: &str| Usage::of(own).is_some_and(|usage| Usage::of(f) == Some(usage));
+        let names_function =
+            (route.segments()).any(|own| own.eq_ignore_ascii_case(f) || is_like(own));
         *by_function.entry(f).or_insert(true) &= names_function;
     }
     requests.iter().any(|(_, route)| !route.is_bare)
@@ -177,16 +250,19 @@ pub(super) fn keep_reads_apart(requests: &[Request]) -> bool {
 /// do. In a short history, such a part need not repeat.
 fn have_two_spellings(requests: &[Request]) -> bool {
     let varying = varying(requests, |(_, route)| route.texts().flat_map(words));
-    let mut spellings = FxHashMap::default();
-    requests.iter().any(|(f, route)| {
-        route.texts().any(|text| {
+    let mut spellings = FxHashMap::<_, FxHashMap<&str, &str>>::default();
+    for (f, route) in requests {
+        for text in route.texts() {
             let core = Vec::from_iter(words(text).filter(|word| varying.contains(word)));
-            !core.is_empty() && {
-                let (first_f, first_text) = *spellings.entry(core).or_insert((f, text));
-                first_f != f && first_text != text
+            // If one function has both spellings, they are different keys.
+            if !core.is_empty()
+                && *spellings.entry(core).or_default().entry(f).or_insert(text) != text
+            {
+                return false;
             }
-        })
-    })
+        }
+    }
+    (spellings.values()).any(|by_function| FxHashSet::from_iter(by_function.values()).len() > 1)
 }
 
 /// What varies in the routes of one field.
@@ -196,37 +272,64 @@ pub(super) struct Routes {
     /// The names of the parameters that could be the key, and all their values.
     parameters: FxHashSet<String>,
     values: FxHashSet<String>,
+    /// The paths, if nothing varies.
+    paths: FxHashSet<String>,
 }
 
 impl Routes {
     pub fn of(requests: &[Request]) -> Routes {
-        let segments = varying(requests, |(f, route)| route.segments_for(f));
-        let mut parameters = varying(requests, |(_, route)| route.possible_keys());
-        if segments.is_empty() && parameters.is_empty() {
-            let as_one = Vec::from_iter(requests.iter().map(|(_, route)| ("", *route)));
-            parameters = varying(&as_one, |(_, route)| route.possible_keys());
-            parameters.retain(|(_, text)| Usage::of(text).is_none());
-        }
-        let mut counts = FxHashMap::<&str, usize>::default();
-        for (_, route) in requests {
-            for text in FxHashSet::from_iter(route.texts()) {
-                *counts.entry(text).or_default() += 1;
+        let segments = varying_segments(requests);
+        let repeated = repeated(requests);
+        let keys_among = |calls: &[Request]| {
+            let mut by_name = FxHashMap::<&str, FxHashSet<&str>>::default();
+            for (name, text) in varying(calls, |(_, route)| route.possible_keys()) {
+                by_name.entry(name).or_default().insert(text);
             }
+            by_name.retain(|_, values| {
+                values
+                    .iter()
+                    .any(|text| repeated.contains(text) && Usage::of(text).is_none())
+            });
+            let mut names = Vec::from_iter(by_name.keys().copied());
+            names.sort_unstable();
+            names.truncate(PARTS_MAX);
+            names.retain(|name| is_common(requests, name, &by_name[name]));
+            let values = names.iter().flat_map(|name| &by_name[name]);
+            Routes {
+                paths: FxHashSet::default(),
+                segments: segments.iter().map(|text| (*text).to_owned()).collect(),
+                values: values.map(|text| (*text).to_owned()).collect(),
+                parameters: names.iter().map(|name| (*name).to_owned()).collect(),
+            }
+        };
+        let routes = keys_among(requests);
+        if !routes.is_constant() {
+            return routes;
         }
-        // The ID of a request never repeats.
-        let repeated = parameters.iter().filter(|(_, text)| counts[text] > 1);
-        let names = FxHashSet::from_iter(repeated.map(|(name, _)| (*name).to_owned()));
-        let values = parameters.iter().filter(|(name, _)| names.contains(*name));
+        // In a short history, each function may have only one key.
+        let as_one = Vec::from_iter(requests.iter().map(|(_, route)| ("", *route)));
+        let paths = FxHashSet::from_iter(requests.iter().map(|(_, route)| route.path));
         Routes {
-            segments: segments.into_iter().map(str::to_owned).collect(),
-            values: values.map(|(_, text)| (*text).to_owned()).collect(),
-            parameters: names,
+            paths: paths.into_iter().map(str::to_owned).collect(),
+            ..keys_among(&as_one)
         }
+    }
+
+    fn is_constant(&self) -> bool {
+        self.segments.is_empty() && self.parameters.is_empty()
     }
 
     /// Whether only segments such as `n1` vary.
     pub fn has_only_nodes(&self) -> bool {
         !self.segments.is_empty() && self.segments.iter().all(|segment| is_node(segment))
+    }
+
+    /// Whether the key of a request is its only segment that varies.
+    pub fn has_key_in_segment(&self, (f, route): Request) -> bool {
+        let varying = route
+            .segments_for(f)
+            .filter(|text| self.segments.contains(*text));
+        route.named_key().is_none() && varying.count() == 1
     }
 
     /// Whether parameters vary, and no segment does.
@@ -257,7 +360,12 @@ impl Routes {
     pub fn key(&self, (f, route): Request) -> String {
         match self.parts_of_key((f, route)).as_slice() {
             [] => {
-                let segments = route.segments_for(f);
+                // A function may add a word to the path of the others, as in `/kv/a/update`.
+                let parent = route.path.rsplit_once('/').map(|(parent, _)| parent);
+                let path = parent
+                    .filter(|parent| self.paths.contains(*parent))
+                    .unwrap_or(route.path);
+                let segments = Route { path, ..route }.segments_for(f);
                 let last = segments.filter(|text| Usage::of(text).is_none()).last();
                 decoded(last.unwrap_or("/")).into_owned()
             }
@@ -276,23 +384,9 @@ impl Routes {
             }
             fixed.extend((parts == 0).then(|| self.key(*request)));
         }
-        let is_constant = self.segments.is_empty() && self.parameters.is_empty();
-        (is_constant || fixed.len() <= 1)
+        (self.is_constant() || fixed.len() <= 1)
             && (fixed.is_empty() && !self.has_only_parameters() || !have_two_spellings(requests))
             && overlap(requests.iter().map(|own| (own.0, self.key(*own))))
-    }
-
-    /// Whether the routes may hold a key that is neither one part nor the whole.
-    pub fn may_hide_key(&self, requests: &[Request]) -> bool {
-        let keys = Vec::from_iter(requests.iter().map(|request| self.parts_of_key(*request)));
-        let has_keys = keys.iter().any(|parts| !parts.is_empty());
-        // The ID of a request never repeats, so it is no key.
-        let mut seen = FxHashSet::default();
-        let is_keyed = !self.parameters.is_empty()
-            || keys.iter().flatten().any(|part| !seen.insert(part))
-            || (requests.iter()).any(|(_, route)| route.named_key().is_some());
-        let is_plain = keys.iter().all(|parts| parts.len() == 1) && self.agree(requests);
-        has_keys && is_keyed && !is_plain || have_two_spellings(requests)
     }
 }
 
@@ -312,6 +406,7 @@ mod tests {
             ["http://n1:80/kv/a", "http://n2:81/kv/a?prev=3"],
             ["/kv/a", "/kv/a/cas"],
             ["/v1/kv/a", "/v1/cas/a"],
+            ["/api/kv/a", "/api/kv/a/replace"],
             ["/get/a", "/cas?old=1&key=a"],
             ["GET /kv/a HTTP/1.1", "n1:80/kv/a/update"],
         ] {
@@ -336,6 +431,30 @@ mod tests {
         assert_eq!(keys(calls).unwrap(), ["/x/a", "/x/b", "/x/a", "/y/a"]);
         let paths = ["/set/a", "/lock/a"].map(|text| ("set", Route::of(text).unwrap()));
         assert!(!are_routes(&paths) && !keep_functions_apart(&paths));
+    }
+
+    #[test]
+    fn an_option_of_one_function_is_no_key() {
+        let [one, all] = ["/kv?id=a&level=one", "/kv?id=b&level=all"];
+        let calls = [
+            ("put", "/kv?id=a"),
+            ("get", one),
+            ("get", all),
+            ("get", one),
+        ];
+        assert_eq!(keys(calls).unwrap(), ["a", "a", "b", "a"]);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn different_paths_of_a_function_have_different_keys(
+            paths in proptest::collection::hash_set("(/[ab1]){1,3}", 1..5)
+        ) {
+            let requests = Vec::from_iter(paths.iter().map(|path| ("get", Route::of(path).unwrap())));
+            let routes = Routes::of(&requests);
+            let keys = FxHashSet::from_iter(requests.iter().map(|request| routes.key(*request)));
+            proptest::prop_assert!(keys.len() == paths.len() || !routes.agree(&requests));
+        }
     }
 
     #[test]

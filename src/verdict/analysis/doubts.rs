@@ -49,6 +49,9 @@ pub(super) fn find(
     start: Instant,
 ) -> Option<String> {
     let is_valid = analysis.report.validity == Validity::Valid;
+    if let Some(doubt) = &analysis.reading.unused[usize::from(is_valid)] {
+        return Some(doubt.clone());
+    }
     let check = |path: &Path| {
         let first = analysis.reading.choices.clone();
         let choices = path.iter().fold(first, |all, it| all.with(&it.other));

@@ -39,6 +39,8 @@ pub struct Reading {
     pub layout: Option<Map>,
     /// Why the history cannot be called valid, although no checker objects to it.
     pub(super) doubt: Option<String>,
+    /// Why a violation, and why `valid`, may rest on a field that no other reading can use.
+    pub(super) unused: [Option<String>; 2],
 }
 
 /// A checker that has received a whole history.
@@ -198,6 +200,7 @@ pub(super) fn settle<'a>(
         let layout = reader.layout().cloned();
         let mut reading = Reading {
             doubt: survey.doubt(&understood, &choices.map),
+            unused: [false, true].map(|is_valid| reader.doubt(is_valid).map(str::to_owned)),
             choices,
             understood,
             layout,
@@ -292,6 +295,7 @@ pub(super) fn as_recorded<'a>(
             understood,
             layout,
             doubt: None,
+            unused: [None, None],
         },
         fed,
     ))

@@ -9,6 +9,7 @@ pub(in crate::formats) struct Guesses {
     /// The map that repeats this reading.
     pub map: Map,
     pub rivals: Vec<Rival>,
+    pub doubts: Vec<Doubt>,
     pub notes: Vec<String>,
     /// The records that were dropped as damaged.
     pub skipped: Vec<Refusal>,
@@ -18,6 +19,13 @@ pub(in crate::formats) struct Guesses {
     pub has_nanoseconds: bool,
     /// Whether the file numbers its events.
     pub has_indices: bool,
+}
+
+/// A reason to withhold a violation, for which no map gives the other reading.
+#[derive(Debug)]
+pub(in crate::formats) struct Doubt {
+    pub reason: String,
+    pub is_of_valid_too: bool,
 }
 
 impl Guesses {

@@ -6,6 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::calls::{Call, Calls};
 use super::clock::Clock;
 use super::data::Data;
+use super::guesses::Doubt;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Column, Row, Table};
@@ -73,6 +74,7 @@ pub(super) fn settle(
     calls: &Calls,
     clock: &Clock,
     gaps: &Gaps,
+    doubts: &mut Vec<Doubt>,
 ) -> Settled<(Vec<Rival>, Vec<Col>)> {
     let (table, roles) = (data.table, data.roles);
     let spreads = spreads(table, calls);
@@ -84,7 +86,7 @@ pub(super) fn settle(
     let unused = watch::fields(data, calls, clock, &left, None);
     let keys = roles.all(Role::Key).iter();
     let keys = Vec::from_iter(keys.map(|at| &*table.columns[*at].path));
-    let (of_routes, routes) = urls::settle((data, calls, clock), &keys)?;
+    let (of_routes, routes) = urls::settle((data, calls, clock), &keys, doubts)?;
     let mut rivals = Vec::new();
     for (number, (at, column)) in left.iter().copied().enumerate() {
         let spread = &spreads[at];
@@ -94,9 +96,8 @@ pub(super) fn settle(
         let is_duration = is_duration((table, roles), calls, clock, at);
         let is_incidental = is_duration || is_incidental(table, roles, at);
         let is_constant = column.words.len() == 1 && is_everywhere;
-        let is_harmless = spread.rows == 0
-            || is_incidental
-            || is_constant && (!could_be_result || roles.are_standard);
+        let is_inert = is_constant && (!could_be_result || roles.are_standard);
+        let is_harmless = spread.rows == 0 || is_incidental || is_inert;
         let mut readings = unused.readings(number, &keys);
         if spread.rows == 0 || is_duration || routes.contains(&at) {
             readings.clear();

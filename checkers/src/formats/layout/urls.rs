@@ -1,7 +1,7 @@
 //! Accounts for the fields that hold [routes](crate::formats::routes).
 //!
 //! Each part of a route is an unused field of its own. If the key could be in a route, and the
-//! functions do not agree on one, the file is refused.
+//! functions do not agree on one, the verdict is withheld.
 
 use std::borrow::Cow;
 
@@ -10,18 +10,23 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::calls::{Call, Calls};
 use super::clock::Clock;
 use super::data::Data;
+use super::guesses::Doubt;
+use super::keys::only_member;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use super::watch;
 use crate::formats::lexicon::Role;
 use crate::formats::map::{Map, Rival, word_of};
-use crate::formats::routes::{self, Request, Route, Routes};
+use crate::formats::routes::{self, Hidden, PARTS_MAX, Request, Route, Routes, Sent};
 use crate::formats::unused::{self, Reading, Unused};
 use crate::history::Value;
 
-/// The most parts of the routes in one field that are told apart.
-const PARTS_MAX: usize = 64;
+const BY_FUNCTION: &str =
+    "if it differs by function, pass one for each, or log the key in a field of its own";
+
+/// The parts of a route, with their names.
+type Parts<'t> = Vec<(Cow<'t, str>, &'t str)>;
 
 /// A field with routes, and the calls that have one.
 struct Field<'t> {
@@ -66,43 +71,96 @@ impl<'t> Field<'t> {
         (table.columns.iter()).any(|part| part.parent == Some(self.at))
     }
 
-    /// The names of the parts that vary among the calls of a function.
     fn varying_parts(&self) -> Vec<Cow<'t, str>> {
-        let mut firsts = FxHashMap::<&str, Vec<_>>::default();
-        let mut names = Vec::new();
-        for (f, route) in &self.requests {
-            let parts = Vec::from_iter(route.parts());
-            let first = firsts.entry(f).or_insert_with(|| parts.clone());
-            let added = parts.iter().filter(|part| !first.contains(part));
-            for (name, _) in added.chain(first.iter().filter(|part| !parts.contains(part))) {
-                if !names.contains(name) && names.len() < PARTS_MAX {
-                    names.push(name.clone());
-                }
-            }
-        }
-        names
+        varying_names(
+            self.requests
+                .iter()
+                .map(|(f, route)| (*f, route.parts().collect())),
+        )
     }
 
-    /// The entries that make one of those parts the key.
+    /// The key of a call, and the parts of its route that are no parts of that.
+    fn key_and_rest(
+        &self,
+        data: &Data,
+        call: &Call,
+        request: Request<'t>,
+        has_pairs: bool,
+    ) -> (String, Parts<'t>) {
+        let in_pair = || data.argument(call).ok()?.as_items()?.first().cloned();
+        let key = data.key(call).ok().flatten();
+        let key = key.or_else(|| has_pairs.then(in_pair)?);
+        let key = word_of(&key.unwrap_or_default()).into_owned();
+        let is_key = data.roles.of(self.at) == Some(Role::Key);
+        let mut used = if is_key { self.routes.parts_of_key(request) } else { Vec::new() };
+        used.extend(key.split('/').chain([&*key]));
+        let rest = request.1.parts().filter(|(_, text)| !used.contains(text));
+        let rest = rest.collect();
+        (key, rest)
+    }
+
+    fn hidden_key(&self, data: &Data, calls: &Calls) -> Option<Hidden> {
+        if self.are_keys {
+            return routes::keep_functions_apart(&self.requests).then_some(Hidden::Perhaps);
+        }
+        let mut sent = Sent::default();
+        for argument in calls.all.iter().filter_map(|call| data.argument(call).ok()) {
+            sent.has_objects |= only_member(&argument).is_some();
+            let values = argument
+                .as_items()
+                .unwrap_or(std::slice::from_ref(&argument));
+            sent.values
+                .extend(values.iter().map(|value| word_of(value).into_owned()));
+        }
+        Hidden::of(&self.routes, &self.requests, &sent)
+    }
+
+    /// The entries that make a part that varies the key.
     fn as_keys(&self, table: &Table) -> impl Iterator<Item = Map> {
         let path = &table.columns[self.at].path;
         let parts = self.varying_parts().into_iter();
         parts.map(move |name| Map::of_field(Role::Key, &format!("{path}.{name}")))
     }
 
-    /// Offers each part as the key, and the whole field in each of these roles.
+    /// Each part as the key, after the whole field in each of these roles.
+    fn choices(&self, table: &Table, roles: &[Role]) -> Vec<Map> {
+        let path = &table.columns[self.at].path;
+        let whole = roles.iter().map(|role| Map::of_field(*role, path));
+        whole.chain(self.as_keys(table)).collect()
+    }
+
     fn refusal(&self, table: &Table, roles: &[Role]) -> Refusal {
         let path = &table.columns[self.at].path;
-        let parts = self.as_keys(table);
-        let whole = roles.iter().map(|role| Map::of_field(*role, path));
         let found = format!("routes in `{path}` that do not show which of their parts is the key");
-        let expected = "to know the segment, counted from 0, or the parameter; if it differs by \
-                        function, pass one for each, or log the key in a field of its own";
-        Refusal::of(table, self.first, [&found, expected], whole.chain(parts))
+        let expected =
+            format!("to know the segment, counted from 0, or the parameter; {BY_FUNCTION}");
+        Refusal::of(
+            table,
+            self.first,
+            [&found, &expected],
+            self.choices(table, roles),
+        )
+    }
+
+    fn doubt(&self, table: &Table, roles: &[Role], hidden: Hidden) -> Doubt {
+        let path = &table.columns[self.at].path;
+        let options =
+            Vec::from_iter(self.choices(table, roles).iter().map(Map::option)).join(" or ");
+        Doubt {
+            reason: format!(
+                "the routes in `{path}` do not show which of their parts is the key. Pass \
+                 {options}, where segments are counted from 0; {BY_FUNCTION}"
+            ),
+            is_of_valid_too: hidden == Hidden::Likely,
+        }
     }
 
     /// The readings in which the whole route, or one of its parts, is a further part of the key.
-    fn rivals(&self, (data, calls, clock): (&Data, &Calls, &Clock), keys: &[&str]) -> Vec<Rival> {
+    fn rivals(
+        &self,
+        (data, calls, clock): (&Data<'t>, &'t Calls, &Clock),
+        keys: &[&str],
+    ) -> Vec<Rival> {
         let (table, column) = (data.table, &data.table.columns[self.at]);
         let is_key = data.roles.of(self.at) == Some(Role::Key);
         let is_whole_open = !is_key
@@ -110,8 +168,20 @@ impl<'t> Field<'t> {
             && !self.has_named_part(table)
             && self.routes.agree(&self.requests);
         let path_of = |name: &str| format!("{}.{name}", column.path);
+        let has_pairs = have_keys_in_values(data, calls);
+        let beside_keys = varying_names(calls.all.iter().filter_map(|call| {
+            let request = request(table, calls, call, self.at)?;
+            Some((
+                request.0,
+                self.key_and_rest(data, call, request, has_pairs).1,
+            ))
+        }));
         let mut names = self.varying_parts();
-        names.retain(|name| table.find(&path_of(name)).is_none());
+        names.retain(|name| beside_keys.contains(name) && table.find(&path_of(name)).is_none());
+        // The whole route finds that segment, wherever each function has it.
+        if is_whole_open && (self.requests.iter()).all(|own| self.routes.has_key_in_segment(*own)) {
+            names.retain(|name| name.parse::<usize>().is_err());
+        }
         let mut unused = Unused::default();
         // A name such as `endpoint` speaks of the host, which is left out.
         let whole = unused.add(&column.path, "route");
@@ -122,12 +192,8 @@ impl<'t> Field<'t> {
             let Some(request) = request.filter(|_| call.asked() == Some(row)) else {
                 return Vec::new();
             };
-            let mut used = if is_key { self.routes.parts_of_key(request) } else { Vec::new() };
-            let key = data.key(call).ok().flatten().unwrap_or_default();
-            let key = word_of(&key);
-            used.push(&key);
-            let parts = request.1.parts().filter(|(_, text)| !used.contains(text));
-            let parts = parts.filter_map(|(name, text)| {
+            let (key, rest) = self.key_and_rest(data, call, request, has_pairs);
+            let parts = rest.into_iter().filter_map(|(name, text)| {
                 let number = numbers[names.iter().position(|own| *own == name)?];
                 // A segment beside the key is likely its directory, even if it is a number.
                 let is_directory = !keys.is_empty()
@@ -153,6 +219,29 @@ impl<'t> Field<'t> {
         rivals.retain(|rival| !(has_only_nodes && rival.is_stricter && rival.this == of_whole));
         rivals
     }
+}
+
+/// The names of the parts that vary among the calls of a function.
+fn varying_names<'t>(calls: impl Iterator<Item = (&'t str, Parts<'t>)>) -> Vec<Cow<'t, str>> {
+    let mut firsts = FxHashMap::<&str, Parts>::default();
+    let mut names = Vec::new();
+    for (f, parts) in calls {
+        let first = firsts.entry(f).or_insert_with(|| parts.clone());
+        let added = parts.iter().filter(|part| !first.contains(part));
+        for (name, _) in added.chain(first.iter().filter(|part| !parts.contains(part))) {
+            if !names.contains(name) && names.len() < PARTS_MAX {
+                names.push(name.clone());
+            }
+        }
+    }
+    names
+}
+
+fn have_keys_in_values(data: &Data, calls: &Calls) -> bool {
+    calls.all.iter().any(|call| {
+        let f = &calls.functions.all[call.f as usize].name;
+        (data.argument(call)).is_ok_and(|argument| unused::holds_keys(f, &argument))
+    })
 }
 
 /// A part of a path is more likely a key than a parameter is, and its spelling says so.
@@ -234,6 +323,7 @@ pub(super) fn of_key(
 pub(super) fn settle(
     (data, calls, clock): (&Data, &Calls, &Clock),
     keys: &[&str],
+    doubts: &mut Vec<Doubt>,
 ) -> Settled<(Vec<Rival>, Vec<Col>)> {
     let (table, roles) = (data.table, data.roles);
     let node = roles.one(Role::Node);
@@ -241,26 +331,20 @@ pub(super) fn settle(
     let fields = left
         .chain(node.filter(|_| !table.map.names(Role::Node)))
         .chain(roles.routes.iter().map(|(at, _)| *at));
-    let holds_keys = |call: &Call| {
-        let f = &calls.functions.all[call.f as usize].name;
-        (data.argument(call)).is_ok_and(|argument| unused::holds_keys(f, &argument))
-    };
     let (mut rivals, mut columns) = (Vec::new(), Vec::new());
     for field in fields.filter_map(|at| Field::of(table, calls, at)) {
         let own = field.rivals((data, calls, clock), keys);
-        let is_unchecked = !table.map.checks_rivals && !roles.are_standard && !own.is_empty();
-        let lacks_key = keys.is_empty() && !calls.all.iter().any(holds_keys);
-        let is_unclear = || {
-            if field.are_keys {
-                return routes::keep_functions_apart(&field.requests);
-            }
-            is_unchecked || field.routes.may_hide_key(&field.requests)
-        };
-        if lacks_key && is_unclear() {
+        let lacks_key = keys.is_empty() && !have_keys_in_values(data, calls);
+        let hidden = lacks_key.then(|| field.hidden_key(data, calls)).flatten();
+        let may_be_key = hidden.is_some() || lacks_key && !field.are_keys && !own.is_empty();
+        let whole = || {
             let has_key = field.routes.agree(&field.requests);
-            let whole = if has_key { &[Role::Ignore, Role::Key][..] } else { &[Role::Ignore] };
-            return Err(field.refusal(table, whole));
+            if has_key { &[Role::Ignore, Role::Key][..] } else { &[Role::Ignore] }
+        };
+        if may_be_key && !table.map.checks_rivals && !roles.are_standard {
+            return Err(field.refusal(table, whole()));
         }
+        doubts.extend(hidden.map(|hidden| field.doubt(table, whole(), hidden)));
         rivals.extend(own);
         columns.extend((!field.are_keys || field.has_named_part(table)).then_some(field.at));
     }

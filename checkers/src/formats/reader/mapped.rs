@@ -7,6 +7,7 @@ use super::{FIX_ADVICE, OpReader};
 use crate::formats::by_time::{Line, Merged};
 use crate::formats::csv::Header;
 use crate::formats::error::ReadError;
+use crate::formats::extras::Extras;
 use crate::formats::hindsight;
 use crate::formats::in_order::CALLS_MAX;
 use crate::formats::layout::{Layout, Records, Refusal};
@@ -30,7 +31,14 @@ impl OpReader {
     /// Whether an event turned out not to be laid out as the first ones are. If so, open the file
     /// again with [`Map::whole`].
     pub fn needs_whole_file(&self) -> bool {
-        self.needs_whole_file || self.voids.codes.has_suspects()
+        let mut routes = self
+            .grammar
+            .extras()
+            .into_iter()
+            .flat_map(Extras::unclear_routes);
+        self.needs_whole_file
+            || self.voids.codes.has_suspects()
+            || routes.any(|field| !self.map.ignores(field))
     }
 
     /// Whether a map can name the fields of this format.
@@ -102,6 +110,14 @@ impl OpReader {
             .filter(is_open)
             .chain(self.guesses.rivals.iter().cloned())
             .collect()
+    }
+
+    /// Why a verdict is uncertain, although none of the [rivals](OpReader::rivals) may reverse it.
+    /// `is_valid` says which verdict it is.
+    pub fn doubt(&self, is_valid: bool) -> Option<&str> {
+        let mut doubts = self.guesses.doubts.iter();
+        let doubt = doubts.find(|doubt| doubt.is_of_valid_too || !is_valid)?;
+        Some(&doubt.reason)
     }
 
     #[inline(never)]

@@ -1,0 +1,59 @@
+//! Watches the routes of a history that is streamed.
+//!
+//! Only all routes together show which of their parts is a key. That takes the whole file in
+//! memory, so it is asked for only if the routes say more than the functions and the keys do.
+
+use std::hash::BuildHasher;
+
+use rustc_hash::{FxBuildHasher, FxHashMap};
+
+use super::{Route, value_of};
+use crate::formats::lexicon::Usage;
+use crate::formats::map::word_of;
+use crate::history::{Op, Value};
+
+/// The most pairs of a function and a key whose routes are remembered.
+const CALLS_MAX: usize = 1 << 16;
+
+/// What the routes in one field of the invocations have shown.
+#[derive(Debug, Default)]
+pub(in crate::formats) struct Streamed {
+    /// The digest of the first route for each function and key.
+    firsts: FxHashMap<u64, u64>,
+    pub needs_whole_file: bool,
+}
+
+impl Streamed {
+    /// Returns what stands for the route as an unused field, and the parameters that are unused
+    /// fields of their own. `holds_keys` says whether the call has its keys in its value.
+    pub fn see(&mut self, op: &Op, holds_keys: bool, route: Route) -> (Value, Vec<(Value, Value)>) {
+        let in_value = || op.value.as_items()?.first().filter(|_| op.f != "txn");
+        let key = op.key.as_ref().or_else(in_value).map(word_of);
+        let segments = route.segments_for(&op.f);
+        let mut path = String::from_iter(
+            segments
+                .filter(|text| Usage::of(text).is_none())
+                .flat_map(|text| ["/", text]),
+        );
+        if path.is_empty() {
+            path.push('/');
+        }
+        let parameters = route
+            .open_parameters()
+            .filter(|(_, text)| Some(*text) != key.as_deref());
+        let parameters = Vec::from_iter(parameters);
+        // Without another key, each function may have a parameter of its own for it.
+        let query = (key.is_none() && !holds_keys).then_some(&parameters);
+        let call = FxBuildHasher.hash_one((&*op.f, &key));
+        let digest = FxBuildHasher.hash_one((route.path, query));
+        if let Some(first) = self.firsts.get(&call) {
+            self.needs_whole_file |= *first != digest;
+        } else if self.firsts.len() < CALLS_MAX {
+            self.firsts.insert(call, digest);
+        }
+        let members = parameters
+            .into_iter()
+            .map(|(name, text)| (Value::str(name), value_of(text)));
+        (Value::str(&path), members.collect())
+    }
+}
