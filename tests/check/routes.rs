@@ -296,3 +296,20 @@ fn jepsens_events_are_streamed_unless_their_routes_need_the_whole_file() {
         assert_eq!(!says.contains("layout "), is_streamed, "{route}: {says}");
     }
 }
+
+#[test]
+fn a_key_under_a_harmless_name_accuses_nobody_in_either_form() {
+    for (route, option) in [
+        ("http://store/array?index=K", "key=url.index"),
+        ("http://K.store.example/a", "key=url.host"),
+    ] {
+        // Each client must switch between the keys often.
+        let made = [
+            on_two_keys([route; 2], "correct"),
+            on_two_keys([route; 2], "correct"),
+        ];
+        for text in in_both_forms(&made.concat()) {
+            expect(&[], &text, 2, option);
+        }
+    }
+}

@@ -79,12 +79,15 @@ impl<'r> Route<'r> {
     pub fn parts(self) -> impl Iterator<Item = (Cow<'r, str>, &'r str)> {
         let segments = self.segments().enumerate();
         let segments = segments.map(|(position, text)| (position.to_string().into(), text));
+        segments.chain(self.named_parts().map(|(name, text)| (name.into(), text)))
+    }
+
+    fn named_parts(self) -> impl Iterator<Item = (&'r str, &'r str)> {
         let others = [("host", self.host), ("method", self.method)].into_iter();
         let others = others.filter(move |(name, text)| {
             !text.is_empty() && self.parameters().all(|(own, _)| own != *name)
         });
-        let named = self.parameters().chain(others);
-        segments.chain(named.map(|(name, text)| (name.into(), text)))
+        self.parameters().chain(others)
     }
 
     /// The segments without the one that names the function `f`.

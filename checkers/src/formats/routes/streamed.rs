@@ -24,26 +24,14 @@ pub(in crate::formats) struct Streamed {
 }
 
 impl Streamed {
-    /// Returns what stands for the route as an unused field, and the parameters that are unused
+    /// Returns the path as the value of the field, and the other parts, which are unused
     /// fields of their own. `holds_keys` says whether the call has its keys in its value.
     pub fn see(&mut self, op: &Op, holds_keys: bool, route: Route) -> (Value, Vec<(Value, Value)>) {
         let in_value = || op.value.as_items()?.first().filter(|_| op.f != "txn");
         let key = op.key.as_ref().or_else(in_value).map(word_of);
-        let segments = route.segments_for(&op.f);
-        let mut path = String::from_iter(
-            segments
-                .filter(|text| Usage::of(text).is_none())
-                .flat_map(|text| ["/", text]),
-        );
-        if path.is_empty() {
-            path.push('/');
-        }
-        let parameters = route
-            .open_parameters()
-            .filter(|(_, text)| Some(*text) != key.as_deref());
-        let parameters = Vec::from_iter(parameters);
         // Without another key, each function may have a parameter of its own for it.
-        let query = (key.is_none() && !holds_keys).then_some(&parameters);
+        let lacks_key = key.is_none() && !holds_keys;
+        let query = lacks_key.then(|| Vec::from_iter(route.open_parameters()));
         let call = FxBuildHasher.hash_one((&*op.f, &key));
         let digest = FxBuildHasher.hash_one((route.path, query));
         if let Some(first) = self.firsts.get(&call) {
@@ -51,9 +39,12 @@ impl Streamed {
         } else if self.firsts.len() < CALLS_MAX {
             self.firsts.insert(call, digest);
         }
-        let members = parameters
-            .into_iter()
-            .map(|(name, text)| (Value::str(name), value_of(text)));
-        (Value::str(&path), members.collect())
+        let is_no_function = |text: &&str| Usage::of(text).is_none();
+        let segments = Vec::from_iter(route.segments_for(&op.f).filter(is_no_function));
+        let path = Value::str(&format!("/{}", segments.join("/")));
+        let mut parts = Vec::from_iter(route.named_parts());
+        parts.retain(|(_, text)| Some(*text) != key.as_deref() && is_no_function(text));
+        let member = |(name, text)| (Value::str(name), value_of(text));
+        (path, parts.into_iter().map(member).collect())
     }
 }
