@@ -298,7 +298,7 @@ fn jepsens_events_are_streamed_unless_their_routes_need_the_whole_file() {
 }
 
 #[test]
-fn a_key_under_a_harmless_name_accuses_nobody_in_either_form() {
+fn a_key_under_a_harmless_name_in_jepsens_events_accuses_nobody() {
     for (route, option) in [
         ("http://store/array?index=K", "key=url.index"),
         ("http://K.store.example/a", "key=url.host"),
@@ -308,8 +308,91 @@ fn a_key_under_a_harmless_name_accuses_nobody_in_either_form() {
             on_two_keys([route; 2], "correct"),
             on_two_keys([route; 2], "correct"),
         ];
-        for text in in_both_forms(&made.concat()) {
-            expect(&[], &text, 2, option);
+        let [_, events] = in_both_forms(&made.concat());
+        expect(&[], &events, 2, option);
+    }
+}
+
+#[test]
+fn a_route_may_be_relative_or_only_a_query() {
+    for routes in [
+        ["kv/K?zq=U"; 2],
+        ["kv/K?value=V", "kv/K"],
+        ["put?key=K&value=V", "get?key=K"],
+        ["key=K&value=V", "key=K"],
+        ["kv.example/K?value=V", "kv.example/K"],
+        ["/kv/userK"; 2],
+    ] {
+        for (store, exit) in [("correct", 0), ("ignores keys", 1)] {
+            let mut made = on_two_keys(routes, store);
+            for (_, url, _) in &mut made {
+                *url = url.replace("userx", "user1").replace("usery", "user2");
+            }
+            for text in in_both_forms(&made) {
+                expect(&[], &text, 2, "key=url");
+                expect(&["--map", "key=url"], &text, exit, "");
+            }
         }
     }
+}
+
+#[test]
+fn a_client_may_add_the_route_to_its_completions() {
+    for store in ["correct", "ignores keys"] {
+        let [_, text] = in_both_forms(&on_two_keys(["/kv/K"; 2], store));
+        let without = |key| format!(r#""url":"/kv/{key}","#);
+        let lines = text.lines().map(|line| {
+            if line.contains("invoke") {
+                line.replace(&without("x"), "").replace(&without("y"), "")
+            } else {
+                line.to_owned()
+            }
+        });
+        expect(&[], &Vec::from_iter(lines).join("\n"), 2, "key=url");
+    }
+}
+
+#[test]
+fn a_tenant_joins_the_keys_of_jepsens_pairs() {
+    for (field, tenant, option) in [
+        ("tenant", "K", "key=tenant"),
+        ("url", "http://nN/kv/7?tenant=K", "key=url.tenant"),
+        ("url", "/K/kv/7", "key=url.0"),
+    ] {
+        for (store, exit) in [("correct", 0), ("ignores keys", 1)] {
+            let mut text = String::new();
+            for key in [7, 8] {
+                for (f, own, value) in
+                    on_two_keys([&tenant.replace('7', &key.to_string()); 2], store)
+                {
+                    let argument = if f == "put" { value.to_string() } else { "nil".to_owned() };
+                    let f = if f == "put" { "write" } else { "read" };
+                    let fields = format!(r#":process 0, :f :{f}, :{field} "{own}", :value [{key}"#);
+                    text += &format!("{{:type :invoke, {fields} {argument}]}}\n");
+                    text += &format!("{{:type :ok, {fields} {value}]}}\n");
+                }
+            }
+            // A read of a key that was never written shows that the pair is taken apart.
+            let own = tenant.replace('K', "x").replace('7', "9");
+            for kind in ["invoke", "ok"] {
+                text += &format!(
+                    "{{:type :{kind}, :process 0, :f :read, :{field} \"{own}\", :value [9 nil]}}\n"
+                );
+            }
+            expect(&[], &text, 2, option);
+            expect(&["--map", option], &text, exit, "");
+        }
+    }
+}
+
+#[test]
+fn keys_that_never_repeat_accuse_nobody() {
+    let text = calls(&[
+        r#""op":"put","url":"/kv/a","value":1"#,
+        r#""op":"get","url":"/kv/b","value":null"#,
+        r#""op":"put","url":"/kv/c","value":2"#,
+        r#""op":"get","url":"/kv/d","value":null"#,
+        r#""op":"get","url":"/kv/e","value":null"#,
+    ]);
+    expect(&[], &text, 2, "key=url.1");
 }

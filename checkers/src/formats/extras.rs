@@ -40,7 +40,7 @@ pub(super) struct Extras {
     /// The fields, with the members of an object in place of the object.
     unused: Unused,
     paths: Vec<String>,
-    /// The fields in which invocations have routes, by their numbers.
+    /// The fields with routes, by their numbers.
     routes: FxHashMap<usize, Streamed>,
     has_keys: bool,
     /// The first field such as `prev` that a write has answered with nil, and that function.
@@ -139,16 +139,15 @@ impl Extras {
             let Some(route) = value.as_name().and_then(Route::of) else {
                 return true;
             };
-            if event.begins {
-                let streamed = self.routes.entry(*number).or_default();
-                routes.push((*number, streamed.see(op, event.holds_keys, route)));
-            }
-            !self.routes.contains_key(number)
+            let streamed = self.routes.entry(*number).or_default();
+            let fields = streamed.see(op, event.holds_keys, route);
+            routes.extend(fields.map(|fields| (*number, fields)));
+            !streamed.is_in_invocations
         });
-        for (number, (path, parameters)) in &routes {
-            values.push((*number, path));
+        for (number, fields) in &routes {
+            values.extend(fields.path.as_ref().map(|path| (*number, path)));
             let above = format!("{}.", paths.known[*number]);
-            paths.number(parameters, &above, LEVELS_MAX, &mut values);
+            paths.number(&fields.members, &above, LEVELS_MAX, &mut values);
         }
         self.unused.see(event, &values);
     }
@@ -228,6 +227,7 @@ fn event(op: &Op) -> Option<Event<'_>> {
         end,
         time: op.time.map(i128::from),
         holds_keys: begins && unused::holds_keys(&op.f, &op.value),
+        is_pair: begins && unused::reads_pair(&op.f, &op.value),
         steps: (op.kind == OpType::Ok && op.f == "txn").then_some(&op.value),
     })
 }

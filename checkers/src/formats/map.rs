@@ -3,6 +3,7 @@
 //! Entries are separated by commas or newlines. `ROLE=FIELD` says what a field is for, and
 //! `FIELD:WORD=MEANING` says what a word in a field means. A backslash escapes the next character.
 
+mod pairs;
 mod rival;
 mod text;
 

@@ -1,155 +1,25 @@
-//! Splits the route of an HTTP request into its parts, and finds the key among them.
+//! Finds the key among the parts of the routes of HTTP requests.
 //!
 //! Each function may have its own way to spell a route, so the key is what varies among the calls
 //! of one function.
 
 mod hidden;
+mod route;
 mod streamed;
 
-use std::borrow::Cow;
-
-use percent_encoding::percent_decode_str;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::lexicon::{Role, Usage};
-use super::unused::{is_incidental, names_node};
-use crate::history::Value;
+use super::lexicon::Usage;
 pub(super) use hidden::{Hidden, Sent};
+pub(super) use route::{Route, value_of};
+use route::{decoded, is_node, words};
 pub(super) use streamed::Streamed;
-
-/// The name of a parameter that has none, as in `/kv?a`.
-const NAMELESS: &str = "query";
 
 /// The most parts of the routes in one field that are told apart.
 pub(super) const PARTS_MAX: usize = 64;
 
 /// The function of a call, and its route.
 pub(super) type Request<'r> = (&'r str, Route<'r>);
-
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Route<'r> {
-    method: &'r str,
-    host: &'r str,
-    path: &'r str,
-    query: &'r str,
-    /// Whether the text is only a path, which may also be a key as it stands.
-    is_bare: bool,
-}
-
-impl<'r> Route<'r> {
-    /// Takes a path, a URL with more than a host, or a line such as `GET /kv/a HTTP/1.1`.
-    pub fn of(text: &'r str) -> Option<Route<'r>> {
-        let is_method = |word: &str| word.bytes().all(|letter| letter.is_ascii_uppercase());
-        let line = text.split_once(' ').filter(|(word, _)| is_method(word));
-        let target = line.map_or(Some(text), |(_, rest)| rest.split(' ').next())?;
-        let after_scheme = target.split_once("://").map(|(_, rest)| rest);
-        let address = after_scheme.unwrap_or(target);
-        let (host, route) = address.split_at(address.find(['/', '?'])?);
-        let has_port = (host.rsplit_once(':')).is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        let is_route = after_scheme.is_some() || host.is_empty() || has_port;
-        let (path, query) = route.split_once('?').unwrap_or((route, ""));
-        (is_route && route.len() > 1).then_some(Route {
-            method: line.map_or("", |(method, _)| method),
-            host,
-            path,
-            query,
-            is_bare: path == text && !path.contains('%'),
-        })
-    }
-
-    pub fn has_method(self) -> bool {
-        !self.method.is_empty()
-    }
-
-    fn segments(self) -> impl Iterator<Item = &'r str> {
-        self.path.split('/').filter(|segment| !segment.is_empty())
-    }
-
-    fn parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
-        let parts = self.query.split('&').filter(|part| !part.is_empty());
-        let mut name = Some(NAMELESS);
-        // Only the first without a name can be a key. The others are flags, such as `stale`.
-        parts.map(move |part| {
-            let nameless = || name.take().map_or((part, "true"), |name| (name, part));
-            part.split_once('=').unwrap_or_else(nameless)
-        })
-    }
-
-    /// All parts, under their names in a map. The name of a segment is its position.
-    pub fn parts(self) -> impl Iterator<Item = (Cow<'r, str>, &'r str)> {
-        let segments = self.segments().enumerate();
-        let segments = segments.map(|(position, text)| (position.to_string().into(), text));
-        segments.chain(self.named_parts().map(|(name, text)| (name.into(), text)))
-    }
-
-    fn named_parts(self) -> impl Iterator<Item = (&'r str, &'r str)> {
-        let others = [("host", self.host), ("method", self.method)].into_iter();
-        let others = others.filter(move |(name, text)| {
-            !text.is_empty() && self.parameters().all(|(own, _)| own != *name)
-        });
-        self.parameters().chain(others)
-    }
-
-    /// The segments without the one that names the function `f`.
-    fn segments_for(self, f: &str) -> impl Iterator<Item = &'r str> {
-        let function = self.segments().position(|own| own.eq_ignore_ascii_case(f));
-        let segments = self.segments().enumerate();
-        segments.filter_map(move |(at, text)| (Some(at) != function).then_some(text))
-    }
-
-    fn named_key(self) -> Option<&'r str> {
-        let (_, key) = self.parameters().find(|(name, _)| Role::Key.fits(name))?;
-        Some(key.trim_start_matches('/'))
-    }
-
-    /// The segments and the values of parameters that could be keys.
-    fn texts(self) -> impl Iterator<Item = &'r str> {
-        let values = self.possible_keys().map(|(_, text)| text);
-        self.segments().chain(values).filter(|text| !is_node(text))
-    }
-
-    /// The parameters that could be the whole key, as a flag cannot.
-    fn possible_keys(self) -> impl Iterator<Item = (&'r str, &'r str)> {
-        self.open_parameters()
-            .filter(|(_, text)| flag(text).is_none())
-    }
-
-    /// The parameters that are neither arguments nor circumstances.
-    fn open_parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
-        const ARGUMENTS: [Role; 3] = [Role::Value, Role::Old, Role::New];
-        self.parameters().filter(|(name, text)| {
-            !(ARGUMENTS.iter().any(|role| role.fits(name)) || is_incidental(name) || is_node(text))
-        })
-    }
-}
-
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|sign: char| !sign.is_alphanumeric())
-}
-
-/// Escapes that are no UTF-8 stay, so that different keys stay different.
-fn decoded(text: &str) -> Cow<'_, str> {
-    (percent_decode_str(text).decode_utf8()).unwrap_or(text.into())
-}
-
-fn is_node(text: &str) -> bool {
-    names_node(&Value::str(text))
-}
-
-/// The value of a part, which has no type in a route.
-pub(super) fn value_of(text: &str) -> Value {
-    let number = text.parse().ok();
-    let number = number.filter(|number: &i64| number.to_string() == text);
-    let typed = number
-        .map(Value::Int)
-        .or_else(|| flag(text).map(Value::Bool));
-    typed.unwrap_or_else(|| Value::str(&decoded(text)))
-}
-
-fn flag(text: &str) -> Option<bool> {
-    let spelled = |truth: &bool| text.eq_ignore_ascii_case(if *truth { "true" } else { "false" });
-    [false, true].into_iter().find(spelled)
-}
 
 /// The items that some calls of a function have, and others lack.
 fn varying<'r, Item: Copy + Eq + std::hash::Hash, Items: Iterator<Item = Item>>(
@@ -240,13 +110,13 @@ pub(super) fn are_routes(requests: &[Request]) -> bool {
 
 /// Whether paths that differ by function may still be routes to the same keys.
 pub(super) fn keep_functions_apart(requests: &[Request]) -> bool {
-    !overlap(requests.iter().map(|(f, route)| (*f, route.path)))
+    !overlap(requests.iter().map(|(f, route)| (*f, route.text)))
 }
 
 /// Whether no read has the path of an update, so that the paths cannot be the keys.
 pub(super) fn keep_reads_apart(requests: &[Request]) -> bool {
     let kind = |f| if Usage::of(f) == Some(Usage::Reads) { "read" } else { "update" };
-    !overlap(requests.iter().map(|(f, route)| (kind(f), route.path)))
+    !overlap(requests.iter().map(|(f, route)| (kind(f), route.text)))
 }
 
 /// Whether two functions have parts that differ only in words that never vary, as `a.json` and `a`
@@ -322,6 +192,11 @@ impl Routes {
         self.segments.is_empty() && self.parameters.is_empty()
     }
 
+    /// Whether any segment varies.
+    pub fn has_segments(&self) -> bool {
+        !self.segments.is_empty()
+    }
+
     /// Whether only segments such as `n1` vary.
     pub fn has_only_nodes(&self) -> bool {
         !self.segments.is_empty() && self.segments.iter().all(|segment| is_node(segment))
@@ -364,11 +239,10 @@ impl Routes {
         match self.parts_of_key((f, route)).as_slice() {
             [] => {
                 // A function may add a word to the path of the others, as in `/kv/a/update`.
-                let parent = route.path.rsplit_once('/').map(|(parent, _)| parent);
-                let path = parent
-                    .filter(|parent| self.paths.contains(*parent))
-                    .unwrap_or(route.path);
-                let segments = Route { path, ..route }.segments_for(f);
+                let parent = route
+                    .parent()
+                    .filter(|parent| self.paths.contains(parent.path));
+                let segments = parent.unwrap_or(route).segments_for(f);
                 let last = segments.filter(|text| Usage::of(text).is_none()).last();
                 decoded(last.unwrap_or("/")).into_owned()
             }
@@ -457,21 +331,6 @@ mod tests {
             let routes = Routes::of(&requests);
             let keys = FxHashSet::from_iter(requests.iter().map(|request| routes.key(*request)));
             proptest::prop_assert!(keys.len() == paths.len() || !routes.agree(&requests));
-        }
-    }
-
-    #[test]
-    fn other_texts_are_no_routes() {
-        for text in [
-            "",
-            "/",
-            "http://n1:80",
-            "http://n1/",
-            "a/b",
-            "why?",
-            "see /a",
-        ] {
-            assert!(Route::of(text).is_none(), "{text}");
         }
     }
 }

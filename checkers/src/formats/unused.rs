@@ -55,6 +55,8 @@ pub(super) struct Event<'a> {
     pub time: Option<i128>,
     /// Whether its value holds keys, as a transaction or a `[key value]` pair does.
     pub holds_keys: bool,
+    /// Whether it is a read of `[key nil]`.
+    pub is_pair: bool,
     /// Those of a transaction that has succeeded.
     pub steps: Option<&'a Value>,
 }
@@ -83,6 +85,7 @@ pub(super) struct Unused {
     has_times: bool,
     has_whole_calls: bool,
     has_keys_in_values: bool,
+    has_pairs: bool,
     /// A field of invocations and one of completions, read as one clock.
     pairs: Vec<([usize; 2], Clock)>,
 }
@@ -127,8 +130,8 @@ pub(super) fn names_node(value: &Value) -> bool {
     };
     let host = text.split([':', '.']).next().unwrap_or(text);
     let word = host.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-' || c == '_');
-    let is_numbered =
-        word.len() < host.len() && (word == "n" || word.len() > 1 && is_incidental(word));
+    let is_numbered = word.len() < host.len()
+        && (word == "n" || word.len() > 1 && is_incidental(word) && !key::is_scope(word));
     is_numbered
         || host == "localhost"
         || (["leader", "follower"].iter()).any(|role| text.eq_ignore_ascii_case(role))
@@ -163,6 +166,7 @@ impl Unused {
         self.calls += usize::from(event.begins);
         self.has_whole_calls |= event.begins && event.end != End::NotYet;
         self.has_keys_in_values |= event.holds_keys;
+        self.has_pairs |= event.is_pair;
         if let Some(time) = event.time {
             self.has_times |= *self.first_time.get_or_insert(time) != time;
         }
@@ -373,4 +377,11 @@ impl Reading {
 pub(super) fn holds_keys(f: &str, argument: &Value) -> bool {
     let is_list = matches!(argument, Value::List(_) | Value::Packed(_));
     is_list && (f == "txn" || Usage::of(f) == Some(Usage::Reads))
+}
+
+/// Whether a call reads one key in the way of Jepsen's independent registers.
+pub(crate) fn reads_pair(f: &str, argument: &Value) -> bool {
+    let is_key = |key: &Value| key.as_name().is_some() || key.as_int().is_some();
+    matches!(argument.as_items(), Some([key, Value::Nil]) if is_key(key))
+        && Usage::of(f) == Some(Usage::Reads)
 }

@@ -254,10 +254,10 @@ impl Survey {
     /// stand beside them. `layout` is the map by which the file was read.
     #[doc(hidden)]
     pub fn map_for_pairs(&self, layout: Option<&Map>) -> Option<Map> {
-        if !layout.is_none_or(Map::has_usual_value) {
-            return None;
-        }
         let calls = Sample::of(&self.sample).ops;
+        if let Some(layout) = layout.filter(|layout| !layout.has_usual_value()) {
+            return layout.with_keys_of_pairs(&calls);
+        }
         let is_pair = |op: &&Op| match op.value.as_items() {
             Some([key, _]) => key.as_name().is_some() || key.as_int().is_some(),
             _ => false,

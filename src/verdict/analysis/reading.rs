@@ -82,6 +82,13 @@ impl Choices {
         choices
     }
 
+    /// Adds entries to the map. Returns whether that has changed it.
+    fn extend(&mut self, entries: &Map) -> bool {
+        let before = self.map.clone();
+        self.map.add(entries);
+        self.map != before
+    }
+
     fn open(&self, source: &Source, request: &Request) -> Result<OpReader, AnalysisError> {
         let mut map = self.map.clone();
         if request.is_init_unknown || self.init.as_ref().is_some_and(|init| !init.is_nil()) {
@@ -163,8 +170,8 @@ pub(super) fn settle<'a>(
         if may_unwrap
             && choices.asked.independent != Some(false)
             && let Some(pairs) = survey.map_for_pairs(reader.layout())
+            && choices.extend(&pairs)
         {
-            choices.map.add(&pairs);
             continue;
         }
         let is_foreign = reader.needs_whole_file() && reader.has_named_fields() || needs_layout;

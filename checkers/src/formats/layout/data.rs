@@ -130,7 +130,8 @@ impl Data<'_> {
         let part = self.table.whole(row, column)?;
         let routes = self.roles.routes.iter().find(|(at, _)| *at == column);
         let f = self.functions[call.f as usize].name_in_map();
-        let key = routes.and_then(|(_, all)| Some(all.key((f, Route::of(part.as_name()?)?))));
+        let key =
+            routes.and_then(|(_, all)| Some(all.key((f, Route::among_others(part.as_name()?)?))));
         let key = key.as_deref().map(Value::str);
         Some(key.unwrap_or_else(|| part.into_owned()))
     }

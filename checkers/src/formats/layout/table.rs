@@ -195,7 +195,7 @@ impl Table {
     fn named_parts_of_route(&self, column: Col, value: &Value) -> Vec<(Value, Value)> {
         let named = &self.columns[column].named_members;
         let text = value.as_name().filter(|_| !named.is_empty());
-        let Some(route) = text.and_then(Route::of) else {
+        let Some(route) = text.and_then(Route::among_others) else {
             return Vec::new();
         };
         let parts = route.parts();

@@ -16,7 +16,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::table::{Col, Row, Table};
 use super::watch;
-use crate::formats::lexicon::Role;
+use crate::formats::lexicon::{Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival, word_of};
 use crate::formats::routes::{self, Hidden, PARTS_MAX, Request, Route, Routes, Sent};
 use crate::formats::unused::{self, Reading, Unused};
@@ -41,7 +41,7 @@ struct Field<'t> {
 fn request<'t>(table: &'t Table, calls: &'t Calls, call: &Call, at: Col) -> Option<Request<'t>> {
     let text = call.rows().find_map(|row| table.cell(row, at)?.as_name())?;
     let function = &calls.functions.all[call.f as usize];
-    Some((function.name_in_map(), Route::of(text)?))
+    Some((function.name_in_map(), Route::among_others(text)?))
 }
 
 impl<'t> Field<'t> {
@@ -99,6 +99,20 @@ impl<'t> Field<'t> {
         (key, rest)
     }
 
+    /// The parts that vary beside the key, and that the map does not name.
+    fn open_parts(&self, data: &Data<'t>, calls: &'t Calls, has_pairs: bool) -> Vec<Cow<'t, str>> {
+        let beside_keys = varying_names(calls.all.iter().filter_map(|call| {
+            let request = request(data.table, calls, call, self.at)?;
+            let (_, rest) = self.key_and_rest(data, call, request, has_pairs);
+            Some((request.0, rest))
+        }));
+        let path = &data.table.columns[self.at].path;
+        let is_named = |name: &str| data.table.find(&format!("{path}.{name}")).is_some();
+        let mut names = self.varying_parts();
+        names.retain(|name| beside_keys.contains(name) && !is_named(name));
+        names
+    }
+
     fn hidden_key(&self, data: &Data, calls: &Calls) -> Option<Hidden> {
         if self.are_keys {
             return routes::keep_functions_apart(&self.requests).then_some(Hidden::Perhaps);
@@ -112,7 +126,16 @@ impl<'t> Field<'t> {
             sent.values
                 .extend(values.iter().map(|value| word_of(value).into_owned()));
         }
-        Hidden::of(&self.routes, &self.requests, &sent)
+        let mut reads = (calls.all.iter()).filter(|call| data.usage(call) == Usage::Reads);
+        let has_data = |call: &Call| {
+            data.result(call, &Value::Nil)
+                .is_ok_and(|result| !result.is_nil())
+        };
+        // Keys that never repeat look like the IDs of requests, but no read finds them.
+        let may_be_unique = !reads.any(has_data)
+            && self.routes.has_segments()
+            && !self.routes.agree(&self.requests);
+        Hidden::of(&self.routes, &self.requests, &sent).or(may_be_unique.then_some(Hidden::Perhaps))
     }
 
     /// The entries that make a part that varies the key.
@@ -120,6 +143,14 @@ impl<'t> Field<'t> {
         let path = &table.columns[self.at].path;
         let parts = self.varying_parts().into_iter();
         parts.map(move |name| Map::of_field(Role::Key, &format!("{path}.{name}")))
+    }
+
+    /// Adds the parts to the questions whether the whole field is the key.
+    fn name_parts<'r>(&self, table: &Table, rivals: impl Iterator<Item = &'r mut Rival>) {
+        let parts = Vec::from_iter(self.as_keys(table).map(|key| key.option()));
+        for rival in rivals.filter(|rival| parts.len() > 1 && rival.other.names(Role::Key)) {
+            rival.question += &format!(" (a part of it would be {})", parts.join(" or "));
+        }
     }
 
     /// Each part as the key, after the whole field in each of these roles.
@@ -163,21 +194,16 @@ impl<'t> Field<'t> {
     ) -> Vec<Rival> {
         let (table, column) = (data.table, &data.table.columns[self.at]);
         let is_key = data.roles.of(self.at) == Some(Role::Key);
+        // Keys in invocations are tried as they stand, like any other field.
+        let has_route = |row: Row| table.cell(row, self.at).is_some();
+        let is_asked = calls.all.iter().filter_map(Call::asked).any(has_route);
         let is_whole_open = !is_key
-            && !self.are_keys
+            && !(self.are_keys && is_asked)
             && !self.has_named_part(table)
             && self.routes.agree(&self.requests);
         let path_of = |name: &str| format!("{}.{name}", column.path);
         let has_pairs = have_keys_in_values(data, calls);
-        let beside_keys = varying_names(calls.all.iter().filter_map(|call| {
-            let request = request(table, calls, call, self.at)?;
-            Some((
-                request.0,
-                self.key_and_rest(data, call, request, has_pairs).1,
-            ))
-        }));
-        let mut names = self.varying_parts();
-        names.retain(|name| beside_keys.contains(name) && table.find(&path_of(name)).is_none());
+        let mut names = self.open_parts(data, calls, has_pairs);
         // The whole route finds that segment, wherever each function has it.
         if is_whole_open && (self.requests.iter()).all(|own| self.routes.has_key_in_segment(*own)) {
             names.retain(|name| name.parse::<usize>().is_err());
@@ -190,13 +216,14 @@ impl<'t> Field<'t> {
         watch::records((data, calls, clock), None, &mut unused, |row, call| {
             let request = request(table, calls, call, self.at);
             let Some(request) = request.filter(|_| call.asked() == Some(row)) else {
-                return Vec::new();
+                // A call that was never sent or answered may lack its route.
+                return (request.is_some() || call.outcome == Meaning::Ok).then(Vec::new);
             };
             let (key, rest) = self.key_and_rest(data, call, request, has_pairs);
             let parts = rest.into_iter().filter_map(|(name, text)| {
                 let number = numbers[names.iter().position(|own| *own == name)?];
                 // A segment beside the key is likely its directory, even if it is a number.
-                let is_directory = !keys.is_empty()
+                let is_directory = (has_pairs || !keys.is_empty())
                     && name.parse::<usize>().is_ok()
                     && !unused::names_node(&Value::str(text));
                 Some((number, as_value(text, is_directory)))
@@ -205,7 +232,9 @@ impl<'t> Field<'t> {
             let own_key = is_whole_open.then(|| self.routes.key(request));
             let own_key = own_key.filter(|own| *own != key);
             let values = parts.chain(own_key.map(|own| (whole, as_value(&own, is_path))));
-            Vec::from_iter(values.map(|(number, value)| (number, Cow::Owned(value))))
+            Some(Vec::from_iter(
+                values.map(|(number, value)| (number, Cow::Owned(value))),
+            ))
         });
         let paths = names.iter().map(|name| path_of(name));
         let fields = [(whole, column.path.clone())].into_iter();
@@ -217,6 +246,10 @@ impl<'t> Field<'t> {
         let of_whole = Map::of_field(Role::Ignore, &column.path);
         let has_only_nodes = self.routes.has_only_nodes();
         rivals.retain(|rival| !(has_only_nodes && rival.is_stricter && rival.this == of_whole));
+        self.name_parts(
+            table,
+            rivals.iter_mut().filter(|rival| rival.this == of_whole),
+        );
         rivals
     }
 }
@@ -263,13 +296,8 @@ pub(super) fn with_parts(
     readings: Vec<Reading>,
 ) -> Vec<Rival> {
     let mut rivals = Reading::offer(&table.columns[at].path, readings);
-    let Some(field) = Field::of(table, calls, at) else {
-        return rivals;
-    };
-    let parts = Vec::from_iter(field.as_keys(table).map(|key| key.option()));
-    let is_of_key = |rival: &&mut Rival| parts.len() > 1 && rival.other.names(Role::Key);
-    for rival in rivals.iter_mut().filter(is_of_key) {
-        rival.question += &format!(" (a part of it would be {})", parts.join(" or "));
+    if let Some(field) = Field::of(table, calls, at) {
+        field.name_parts(table, rivals.iter_mut());
     }
     rivals
 }

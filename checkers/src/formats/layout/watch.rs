@@ -29,17 +29,18 @@ pub(super) fn fields(
     records((data, calls, clock), client, &mut unused, |row, _| {
         let cells = data.table.cells(row).filter(|(_, value)| !value.is_nil());
         let values = cells.filter_map(|(at, value)| Some((numbers[at]?, Cow::Borrowed(value))));
-        values.collect()
+        Some(values.collect())
     });
     unused
 }
 
 /// Shows the records of all calls in the order of the file, each with the `values` of its fields.
+/// A record without any such list is left out.
 pub(super) fn records<'v>(
     (data, calls, clock): (&Data, &Calls, &Clock),
     client: Option<Col>,
     unused: &mut Unused,
-    values: impl Fn(Row, &Call) -> Vec<(usize, Cow<'v, Value>)>,
+    values: impl Fn(Row, &Call) -> Option<Vec<(usize, Cow<'v, Value>)>>,
 ) {
     let (table, roles) = (data.table, data.roles);
     let records = calls
@@ -49,6 +50,9 @@ pub(super) fn records<'v>(
     let mut records = Vec::from_iter(records);
     records.sort_unstable_by_key(|(row, _)| *row);
     for (row, call) in records {
+        let Some(values) = values(row, call) else {
+            continue;
+        };
         let f = &calls.functions.all[call.f as usize].name;
         // The false that the map takes for a missing key may come with a refusal too.
         let has_succeeded = call.outcome == Meaning::Ok
@@ -80,9 +84,9 @@ pub(super) fn records<'v>(
             end,
             time: times.find_map(|role| clock.exact((table, roles), row, role)),
             holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
+            is_pair: argument.is_some_and(|argument| unused::reads_pair(f, argument)),
             steps: result.as_ref().filter(|_| f == "txn"),
         };
-        let values = values(row, call);
         let values = values.iter().map(|(number, value)| (*number, &**value));
         unused.see(event, &Vec::from_iter(values));
     }

@@ -10,27 +10,41 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 use super::{Route, value_of};
 use crate::formats::lexicon::Usage;
 use crate::formats::map::word_of;
-use crate::history::{Op, Value};
+use crate::history::{Op, OpType, Value};
 
 /// The most pairs of a function and a key whose routes are remembered.
 const CALLS_MAX: usize = 1 << 16;
 
-/// What the routes in one field of the invocations have shown.
+/// What the routes in one field have shown.
 #[derive(Debug, Default)]
 pub(in crate::formats) struct Streamed {
     /// The digest of the first route for each function and key.
     firsts: FxHashMap<u64, u64>,
+    /// Whether invocations have them. Otherwise a client has added them to its completions.
+    pub is_in_invocations: bool,
     pub needs_whole_file: bool,
 }
 
+/// The parts of a route as unused fields.
+pub(in crate::formats) struct Fields {
+    /// The value of the route's own field, unless the call has a key.
+    pub path: Option<Value>,
+    pub members: Vec<(Value, Value)>,
+}
+
 impl Streamed {
-    /// Returns the path as the value of the field, and the other parts, which are unused
-    /// fields of their own. `holds_keys` says whether the call has its keys in its value.
-    pub fn see(&mut self, op: &Op, holds_keys: bool, route: Route) -> (Value, Vec<(Value, Value)>) {
+    /// Returns the fields of an invocation's route. `holds_keys` says whether the call has its keys
+    /// in its value.
+    pub fn see(&mut self, op: &Op, holds_keys: bool, route: Route) -> Option<Fields> {
+        let is_invocation = op.kind == OpType::Invoke;
+        self.is_in_invocations |= is_invocation;
+        if !is_invocation && (self.is_in_invocations || op.kind != OpType::Ok) {
+            return None;
+        }
         let in_value = || op.value.as_items()?.first().filter(|_| op.f != "txn");
         let key = op.key.as_ref().or_else(in_value).map(word_of);
         // Without another key, each function may have a parameter of its own for it.
-        let lacks_key = key.is_none() && !holds_keys;
+        let lacks_key = key.is_none() && !holds_keys && op.f != "txn";
         let query = lacks_key.then(|| Vec::from_iter(route.open_parameters()));
         let call = FxBuildHasher.hash_one((&*op.f, &key));
         let digest = FxBuildHasher.hash_one((route.path, query));
@@ -40,11 +54,17 @@ impl Streamed {
             self.firsts.insert(call, digest);
         }
         let is_no_function = |text: &&str| Usage::of(text).is_none();
-        let segments = Vec::from_iter(route.segments_for(&op.f).filter(is_no_function));
-        let path = Value::str(&format!("/{}", segments.join("/")));
-        let mut parts = Vec::from_iter(route.named_parts());
-        parts.retain(|(_, text)| Some(*text) != key.as_deref() && is_no_function(text));
-        let member = |(name, text)| (Value::str(name), value_of(text));
-        (path, parts.into_iter().map(member).collect())
+        let path = || {
+            let segments = Vec::from_iter(route.segments_for(&op.f).filter(is_no_function));
+            Value::str(&format!("/{}", segments.join("/")))
+        };
+        let parts = route.named_parts();
+        let parts = parts.filter(|(_, text)| Some(*text) != key.as_deref() && is_no_function(text));
+        is_invocation.then(|| Fields {
+            path: key.is_none().then(path),
+            members: parts
+                .map(|(name, text)| (Value::str(name), value_of(text)))
+                .collect(),
+        })
     }
 }

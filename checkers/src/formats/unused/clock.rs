@@ -125,6 +125,7 @@ mod tests {
                 end: if begins { End::NotYet } else { End::NoSuccess },
                 time: None,
                 holds_keys: false,
+                is_pair: false,
                 steps: None,
             };
             field.see(event, &Value::str(value));

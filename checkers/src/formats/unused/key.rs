@@ -91,11 +91,16 @@ pub(crate) fn names_key(text: &str) -> bool {
         || text.starts_with('/') && !text.split('/').any(is_of_node)
 }
 
+/// Whether a word names something that holds keys, or that is one.
+pub(super) fn is_scope(word: &str) -> bool {
+    const SCOPES: &str = "tenant namespace ns account acct user bucket table collection index db \
+                          database keyspace schema key pk";
+    SCOPES.split(' ').any(|scope| scope == word)
+}
+
 impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
         const PLACES: &str = "index idx i addr address line region zone";
-        const SCOPES: &str = "tenant namespace ns account acct user bucket table collection index db \
-                              database keyspace schema key pk";
         let names_place = |word: &str| PLACES.split(' ').any(|place| place == word);
         let is_place = names_place(&lexicon::plain(name));
         let words = lexicon::words(name);
@@ -109,7 +114,7 @@ impl Requests {
             is_kind: (words.last()).is_some_and(|last| last == "meta" || names_place(last)),
             names_flag,
             is_participle: !names_flag && words.last().is_some_and(|last| last.ends_with("ed")),
-            is_scope: noun.is_some_and(|noun| SCOPES.split(' ').any(|scope| scope == noun)),
+            is_scope: noun.is_some_and(|noun| is_scope(noun)),
             has_other_meaning: is_incidental && !is_place,
             ..Requests::default()
         }
@@ -201,6 +206,13 @@ impl Requests {
         directions.into_iter().flatten().filter(move |_| may_be_key)
     }
 
+    /// Jepsen's tests add fields freely, so beside the keys in their values, only a tenant or a
+    /// directory can withhold `valid`.
+    fn may_join_keys(&self, file: &Unused) -> bool {
+        let is_tenant = self.is_scope && !self.is_place || !self.has_other_than_keys;
+        !file.has_keys_in_values || file.has_pairs && is_tenant
+    }
+
     fn is_named_otherwise(&self) -> bool {
         self.has_other_meaning && !(self.has_flags && self.is_kind)
     }
@@ -217,7 +229,7 @@ impl Requests {
         let may_excuse = repeats || is_short || has_names || self.is_scope;
         let may_accuse = self.is_scope && !self.is_place && (repeats || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);
-        [may_excuse, may_accuse && !file.has_keys_in_values].map(|is_so| is_so && is_possible)
+        [may_excuse, may_accuse && self.may_join_keys(file)].map(|is_so| is_so && is_possible)
     }
 
     /// The same, if its values tell the objects apart.
@@ -262,9 +274,9 @@ impl Requests {
                 && !self.has_sentences
                 && (are_keys || !(self.has_phases() || has_key && self.has_settings()))
                 && (are_keys || !self.is_place || self.has_flags || self.is_scope && are_words)
-                && !file.has_keys_in_values;
+                && self.may_join_keys(file);
             [
-                self.repeats > 0 || calls <= CHANCE_MAX && !self.is_place,
+                self.repeats > 0 || are_keys || calls <= CHANCE_MAX && !self.is_place,
                 may_accuse,
             ]
         };

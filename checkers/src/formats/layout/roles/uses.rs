@@ -104,7 +104,9 @@ pub(super) fn find_pairs(table: &Table, roles: &mut Roles) {
     };
     let is_paired = table.map.fields.iter().any(is_half);
     let has_other_key = match roles.one(Role::Key) {
-        Some(key) => table.find("value.0") != Some(key),
+        Some(_) => table
+            .find("value.0")
+            .is_none_or(|at| roles.of(at) != Some(Role::Key)),
         None => table
             .find(Role::Key.name())
             .is_some_and(|at| table.columns[at].filled > 0),
