@@ -381,6 +381,9 @@ fn a_tenant_joins_the_keys_of_jepsens_pairs() {
             }
             expect(&[], &text, 2, option);
             expect(&["--map", option], &text, exit, "");
+            if field == "tenant" {
+                expect(&[], &text.replace(":tenant", ":key"), exit, "");
+            }
         }
     }
 }

@@ -255,8 +255,9 @@ impl Survey {
     #[doc(hidden)]
     pub fn map_for_pairs(&self, layout: Option<&Map>) -> Option<Map> {
         let calls = Sample::of(&self.sample).ops;
-        if let Some(layout) = layout.filter(|layout| !layout.has_usual_value()) {
-            return layout.with_keys_of_pairs(&calls);
+        let joined = Map::with_keys_of_pairs(layout, &calls);
+        if joined.is_some() || !layout.is_none_or(Map::has_usual_value) {
+            return joined;
         }
         let is_pair = |op: &&Op| match op.value.as_items() {
             Some([key, _]) => key.as_name().is_some() || key.as_int().is_some(),

@@ -32,6 +32,7 @@ type Parts<'t> = Vec<(Cow<'t, str>, &'t str)>;
 struct Field<'t> {
     at: Col,
     first: Row,
+    /// Each is here at most twice, which is enough to show that it repeats.
     requests: Vec<Request<'t>>,
     routes: Routes,
     /// Whether the texts are paths that the functions share, so that each is a key as it stands.
@@ -50,11 +51,17 @@ impl<'t> Field<'t> {
         let mut words = table.columns[at].words.iter();
         words.find_map(|word| Route::of(word.as_name()?))?;
         let (mut requests, mut first, mut balances) = (Vec::new(), None, FxHashMap::default());
+        let mut counts = FxHashMap::default();
         for call in &calls.all {
             let request = request(table, calls, call, at);
             *balances.entry(call.f).or_insert(0) += if request.is_some() { 1 } else { -1 };
             first = first.or(request.and(call.rows().next()));
-            requests.extend(request);
+            let is_needed = |(f, route): &Request<'t>| {
+                let count = counts.entry((*f, route.text)).or_insert(0);
+                *count += 1;
+                *count <= 2
+            };
+            requests.extend(request.filter(is_needed));
         }
         balances.into_values().find(|balance| *balance > 0)?;
         let are_routes = routes::are_routes(&requests) || routes::keep_reads_apart(&requests);

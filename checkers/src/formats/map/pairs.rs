@@ -6,17 +6,18 @@ use crate::formats::unused::reads_pair;
 use crate::history::{Op, OpType};
 
 impl Map {
-    /// The entries for both parts of the key, if the `events` that this map gave still have pairs.
-    pub(crate) fn with_keys_of_pairs(&self, events: &[&Op]) -> Option<Map> {
-        let mut invocations = events.iter().filter(|op| op.kind == OpType::Invoke);
-        let is_pair = |op: &&Op| matches!(op.value.as_items(), Some([_, _]));
-        let are_pairs =
-            invocations.clone().all(is_pair) && invocations.any(|op| reads_pair(&op.f, &op.value));
+    /// The entries for both parts of the key, if `events` have keys and still have pairs. `layout`
+    /// is the map by which they were read, unless they have the standard fields.
+    pub(crate) fn with_keys_of_pairs(layout: Option<&Map>, events: &[&Op]) -> Option<Map> {
+        let standard = [Role::Key, Role::Value].map(|role| (role, role.name().to_owned()));
+        let fields = layout.map_or(&standard[..], |layout| &layout.fields);
+        let invocations = || events.iter().filter(|op| op.kind == OpType::Invoke);
+        let are_pairs = invocations().all(|op| matches!(op.value.as_items(), Some([_, _])))
+            && invocations().any(|op| op.key.is_some() && reads_pair(&op.f, &op.value));
         let mut keys = Map::of_pairs();
-        let has_value = self.fields.contains(&(Role::Value, "value".to_owned()));
-        let is_joined = self.fields.contains(&keys.fields[0]);
-        let others = self.fields.iter().filter(|(role, _)| *role == Role::Key);
+        let is_open = fields.contains(&standard[1]) && !fields.contains(&keys.fields[0]);
+        let others = fields.iter().filter(|(role, _)| *role == Role::Key);
         keys.fields.splice(0..0, others.cloned());
-        (are_pairs && has_value && !is_joined).then_some(keys)
+        (are_pairs && is_open).then_some(keys)
     }
 }

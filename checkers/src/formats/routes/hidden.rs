@@ -111,7 +111,15 @@ impl Hidden {
         }
         let counts =
             FxHashSet::from_iter(requests.iter().map(|own| routes.parts_of_key(*own).len()));
-        let is_whole_key = !counts.contains(&0) && routes.agree(requests);
+        let keys_of = |reads: bool| {
+            let side = requests
+                .iter()
+                .filter(|(f, _)| (Usage::of(f) == Some(Usage::Reads)) == reads);
+            FxHashSet::from_iter(side.map(|request| routes.key(*request)))
+        };
+        let is_whole_key = !counts.contains(&0)
+            && routes.agree(requests)
+            && !keys_of(true).is_disjoint(&keys_of(false));
         if is_whole_key && counts.iter().all(|count| *count == 1) {
             return None;
         }

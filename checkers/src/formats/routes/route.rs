@@ -13,7 +13,7 @@ const NAMELESS: &str = "query";
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::formats) struct Route<'r> {
-    pub(super) text: &'r str,
+    pub text: &'r str,
     method: &'r str,
     host: &'r str,
     pub(super) path: &'r str,
@@ -137,17 +137,14 @@ impl<'r> Route<'r> {
         self.segments().chain(values).filter(|text| !is_node(text))
     }
 
-    /// The parameters that could be the whole key, as a flag cannot.
+    /// The parameters that are neither flags, arguments nor circumstances.
     pub(super) fn possible_keys(self) -> impl Iterator<Item = (&'r str, &'r str)> {
-        self.open_parameters()
-            .filter(|(_, text)| flag(text).is_none())
-    }
-
-    /// The parameters that are neither arguments nor circumstances.
-    pub(super) fn open_parameters(self) -> impl Iterator<Item = (&'r str, &'r str)> {
         const ARGUMENTS: [Role; 3] = [Role::Value, Role::Old, Role::New];
         self.parameters().filter(|(name, text)| {
-            !(ARGUMENTS.iter().any(|role| role.fits(name)) || is_incidental(name) || is_node(text))
+            flag(text).is_none()
+                && !(ARGUMENTS.iter().any(|role| role.fits(name))
+                    || is_incidental(name)
+                    || is_node(text))
         })
     }
 }

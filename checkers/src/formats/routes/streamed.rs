@@ -45,7 +45,7 @@ impl Streamed {
         let key = op.key.as_ref().or_else(in_value).map(word_of);
         // Without another key, each function may have a parameter of its own for it.
         let lacks_key = key.is_none() && !holds_keys && op.f != "txn";
-        let query = lacks_key.then(|| Vec::from_iter(route.open_parameters()));
+        let query = lacks_key.then(|| Vec::from_iter(route.possible_keys()));
         let call = FxBuildHasher.hash_one((&*op.f, &key));
         let digest = FxBuildHasher.hash_one((route.path, query));
         if let Some(first) = self.firsts.get(&call) {
