@@ -220,16 +220,15 @@ fn event(op: &Op) -> Option<Event<'_>> {
             has_result: !lexicon::is_zero(result_of(&op.value, op.key.is_none())),
         },
     };
-    let is_pair = begins && unused::reads_pair(&op.f, &op.value);
     Some(Event {
         client,
         f: &op.f,
         begins,
         end,
         time: op.time.map(i128::from),
-        holds_keys: is_pair || begins && unused::holds_keys(&op.f, &op.value),
-        is_pair,
-        steps: (op.kind == OpType::Ok && op.f == "txn").then_some(&op.value),
+        holds_keys: begins && unused::holds_keys(&op.f, &op.value),
+        key: op.key.as_ref(),
+        data: (op.kind == OpType::Ok).then_some(&op.value),
     })
 }
 

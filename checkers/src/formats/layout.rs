@@ -226,6 +226,7 @@ impl Layout {
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
         keys::require((&table, &roles), &calls)?;
+        (guesses.doubts).extend(keys::doubt((&table, &roles), &calls));
         guesses
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));

@@ -10,7 +10,7 @@ mod streamed;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::lexicon::Usage;
-pub(super) use hidden::{Hidden, Sent};
+pub(super) use hidden::{KeyEvidence, Sent};
 pub(super) use route::{Route, value_of};
 use route::{decoded, is_node, words};
 pub(super) use streamed::Streamed;

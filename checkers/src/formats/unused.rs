@@ -6,8 +6,10 @@
 //!
 //! Events are seen one at a time, so a streamed file and a table follow the same rule.
 
+mod agreement;
 mod answer;
 mod clock;
+mod duration;
 mod effects;
 mod key;
 mod omissions;
@@ -22,6 +24,7 @@ pub(super) use answer::is_sentence;
 use answer::{Answers, Called, Functions};
 pub(crate) use answer::{CHANCE_MAX, is_words};
 use clock::Clock;
+pub(super) use duration::Duration;
 use effects::Effects;
 use key::Requests;
 pub(crate) use key::names_key;
@@ -55,10 +58,10 @@ pub(super) struct Event<'a> {
     pub time: Option<i128>,
     /// Whether its value holds keys, as a transaction or a `[key value]` pair does.
     pub holds_keys: bool,
-    /// Whether it is a read of `[key nil]`.
-    pub is_pair: bool,
-    /// Those of a transaction that has succeeded.
-    pub steps: Option<&'a Value>,
+    /// The key of a success, unless that is in its data.
+    pub key: Option<&'a Value>,
+    /// What a success has read or written. A transaction has its steps here.
+    pub data: Option<&'a Value>,
 }
 
 #[derive(Debug)]
@@ -78,6 +81,7 @@ pub(super) struct Unused {
     functions: Functions,
     effects: Effects,
     calls: usize,
+    successes: usize,
     requests: Tally,
     reads_with_data: usize,
     first_time: Option<i128>,
@@ -85,7 +89,6 @@ pub(super) struct Unused {
     has_times: bool,
     has_whole_calls: bool,
     has_keys_in_values: bool,
-    has_pairs: bool,
     /// A field of invocations and one of completions, read as one clock.
     pairs: Vec<([usize; 2], Clock)>,
 }
@@ -104,6 +107,12 @@ pub(super) fn is_incidental(name: &str) -> bool {
         || is_agent
         || lexicon::is_incidental(name)
         || Role::all().any(|role| is_known(role) && role.fits(name))
+}
+
+/// Whether a field is named like the version of an object.
+pub(super) fn names_version(name: &str) -> bool {
+    let name = lexicon::plain(name);
+    ["rev", "revision"].contains(&&*name) || Role::Version.fits(&name)
 }
 
 /// Whether a member of an answer describes the circumstances of its call, or repeats the request.
@@ -158,6 +167,7 @@ impl Unused {
     #[inline]
     pub fn count_success(&mut self, f: &str) {
         self.calls += 1;
+        self.successes += 1;
         self.functions.count_success(f);
     }
 
@@ -166,7 +176,7 @@ impl Unused {
         self.calls += usize::from(event.begins);
         self.has_whole_calls |= event.begins && event.end != End::NotYet;
         self.has_keys_in_values |= event.holds_keys;
-        self.has_pairs |= event.is_pair;
+        self.successes += usize::from(matches!(event.end, End::Success { .. }));
         if let Some(time) = event.time {
             self.has_times |= *self.first_time.get_or_insert(time) != time;
         }
@@ -182,10 +192,10 @@ impl Unused {
             }
         );
         self.reads_with_data += usize::from(has_result && function.reads);
-        if let Some(steps) = event.steps {
+        if let Some(steps) = event.data.filter(|_| event.f == "txn") {
             self.effects.see(steps, values, self.fields.len());
         }
-        let request = event.begins.then(|| self.requests.add(event));
+        let request = self.requests.request_of(event);
         for (number, value) in values.iter().copied() {
             // It only repeats the function.
             if value

@@ -49,8 +49,10 @@ pub(super) fn find(
     start: Instant,
 ) -> Option<String> {
     let is_valid = analysis.report.validity == Validity::Valid;
-    if let Some(doubt) = &analysis.reading.unused[usize::from(is_valid)] {
-        return Some(doubt.clone());
+    let doubts = &analysis.reading.doubts;
+    let doubt = if is_valid { &doubts.of_valid } else { &doubts.of_violation };
+    if doubt.is_some() {
+        return doubt.clone();
     }
     let check = |path: &Path| {
         let first = analysis.reading.choices.clone();
@@ -81,6 +83,7 @@ pub(super) fn find(
         let result = match tried.report.validity {
             Validity::Invalid if is_valid => "a violation",
             Validity::Valid if !is_valid => "valid",
+            Validity::Invalid if tried.reading.doubts.of_violation.is_some() => "undecided",
             Validity::Unknown if tried.report.shows_nothing && (is_valid || !names_outcomes) => {
                 continue;
             }
@@ -95,8 +98,7 @@ pub(super) fn find(
         return Some(reason(&path, is_valid, result));
     }
     let unchecked = format!("not checked, beyond the limit of {READINGS_MAX} other readings,");
-    let unchecked = (readings.open.front()).map(|path| reason(path, is_valid, &unchecked));
-    unchecked.or_else(|| analysis.reading.doubt.clone().filter(|_| is_valid))
+    (readings.open.front()).map(|path| reason(path, is_valid, &unchecked))
 }
 
 /// Adds to an error about a result the option of a reading that has no such error, if there is one.

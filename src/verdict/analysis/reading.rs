@@ -37,10 +37,14 @@ pub struct Reading {
     pub understood: Understood,
     /// The map that repeats the guesses about the file's layout, unless that is the standard one.
     pub layout: Option<Map>,
-    /// Why the history cannot be called valid, although no checker objects to it.
-    pub(super) doubt: Option<String>,
-    /// Why a violation, and why `valid`, may rest on a field that no other reading can use.
-    pub(super) unused: [Option<String>; 2],
+    pub(super) doubts: Doubts,
+}
+
+/// The reasons to withhold a verdict for which there is no other reading to check.
+#[derive(Debug, Default)]
+pub(super) struct Doubts {
+    pub of_valid: Option<String>,
+    pub of_violation: Option<String>,
 }
 
 /// A checker that has received a whole history.
@@ -53,6 +57,16 @@ pub(super) struct Fed<'a> {
 
 const SORTED: &str = "events merged by their times, which go back in the file; use --map \
                       'order=file' to keep its order";
+
+impl Doubts {
+    /// `unjudged` names the answers that no checker has judged.
+    fn of(reader: &OpReader, unjudged: Option<String>) -> Doubts {
+        Doubts {
+            of_valid: reader.doubt(true).map(str::to_owned).or(unjudged),
+            of_violation: reader.doubt(false).map(str::to_owned),
+        }
+    }
+}
 
 impl Choices {
     pub fn of(request: &Request) -> Choices {
@@ -206,8 +220,7 @@ pub(super) fn settle<'a>(
             .extend(rivals.into_iter().map(Alternative::from));
         let layout = reader.layout().cloned();
         let mut reading = Reading {
-            doubt: survey.doubt(&understood, &choices.map),
-            unused: [false, true].map(|is_valid| reader.doubt(is_valid).map(str::to_owned)),
+            doubts: Doubts::of(&reader, survey.doubt(&understood, &choices.map)),
             choices,
             understood,
             layout,
@@ -301,8 +314,7 @@ pub(super) fn as_recorded<'a>(
             choices,
             understood,
             layout,
-            doubt: None,
-            unused: [None, None],
+            doubts: Doubts::default(),
         },
         fed,
     ))

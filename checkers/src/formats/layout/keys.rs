@@ -3,6 +3,7 @@
 use rustc_hash::FxHashMap;
 
 use super::calls::{Call, Calls};
+use super::guesses::Doubt;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::roles::uses::is_key_of_answer;
@@ -83,6 +84,40 @@ pub(super) fn require((table, roles): (&Table, &Roles), calls: &Calls) -> Settle
         [&found, "a key in every request"],
         choices,
     ))
+}
+
+/// An update with an unknown outcome may have changed any object, if it lacks a part of its key
+/// that every success has, or that only completions have.
+pub(super) fn doubt((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Doubt> {
+    let is_open = |call: &&Call| {
+        let reads = calls.functions.all[call.f as usize].usage == Usage::Reads;
+        !reads && call.outcome == Meaning::Info
+    };
+    let lacks = |call: &Call, at: Col| call.rows().all(|row| table.whole(row, at).is_none());
+    let is_from_responses = |at: Col| {
+        let is_asked = |call: &Call| {
+            call.asked()
+                .is_some_and(|row| table.whole(row, at).is_some())
+        };
+        let mut successes = calls.all.iter().filter(|call| call.outcome == Meaning::Ok);
+        !calls.all.iter().any(is_asked) || successes.all(|call| !lacks(call, at))
+    };
+    let mut parts = roles.all(Role::Key).iter().copied();
+    let at = parts.find(|at| {
+        !roles.repeated_keys.contains(at)
+            && table.columns[*at].filled > 0
+            && (calls.all.iter().filter(is_open)).any(|call| lacks(call, *at))
+            && is_from_responses(*at)
+    })?;
+    let path = &table.columns[at].path;
+    Some(Doubt {
+        reason: format!(
+            "an update with an unknown outcome has no `{path}`, so it may have changed any key. \
+             Log `{path}` with each request, or pass --map 'error:*WORDS*=fail' if such an update \
+             had no effect"
+        ),
+        is_of_valid_too: false,
+    })
 }
 
 fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {

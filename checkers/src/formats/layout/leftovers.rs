@@ -1,7 +1,7 @@
 //! Accounts for the fields of a table that have no role. Each is harmless, or is used in a rival
 //! reading. If the calls need it, or nothing tells what it is, the file is refused.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
 use super::clock::Clock;
@@ -13,7 +13,6 @@ use super::table::{Col, Column, Row, Table};
 use super::{parts, urls, watch, wrapped, zeros};
 use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival};
-use crate::formats::times::{PER_NANOSECOND, Written};
 use crate::formats::unused::{self, Reading};
 use crate::history::Value;
 
@@ -194,13 +193,8 @@ fn is_told_by_values(table: &Table, at: Col, is_everywhere: bool, readings: &[Re
     let has_readings = readings.iter().any(tells) && (is_answer || column.all(is_word));
     let is_plain_everywhere =
         is_everywhere && column.all(is_plain) && !column.words.iter().any(unused::is_sentence);
-    !may_be_version(column)
+    !unused::names_version(&column.name)
         && (has_readings || is_plain_everywhere || column.all(unused::names_node))
-}
-
-fn may_be_version(column: &Column) -> bool {
-    let name = lexicon::plain(&column.name);
-    ["rev", "revision"].contains(&&*name) || Role::Version.fits(&name)
 }
 
 /// Whether each call, and not only each read, has another text in the field that no client wrote.
@@ -223,8 +217,6 @@ fn repeats(table: &Table, at: Col, column: &Column) -> bool {
 
 /// Whether the field has the time that each call took, in some unit.
 fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, at: Col) -> bool {
-    /// From a nanosecond to a second, and the same for times whose own unit is not known.
-    const POWERS: [u32; 7] = [0, 3, 6, 9, 12, 15, 18];
     let length = |call: &Call| {
         if roles.are_events {
             let time = |row| clock.exact((table, roles), row, Role::Time);
@@ -233,23 +225,9 @@ fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, a
         let span = clock.span((table, roles), call.answered()?).ok()?;
         Some(span.end? - span.start)
     };
-    let is_in_unit = |power: &u32| {
-        let unit = 10_i128.pow(*power);
-        let (mut has_length, mut by_length) = (false, FxHashMap::default());
-        let is_said = |call: &Call| {
-            let Some((row, length)) = call.answered().zip(length(call)) else {
-                return true;
-            };
-            let said = table.cell(row, at).and_then(Written::of);
-            let said = said.and_then(|time| time.exact(1).checked_mul(unit));
-            has_length |= length >= unit;
-            // It may have been rounded, or cut off, but then equal lengths have equal values.
-            said.is_some_and(|said| (-unit / 2..unit).contains(&(length - said / PER_NANOSECOND)))
-                && *by_length.entry(length).or_insert(said) == said
-        };
-        calls.all.iter().all(is_said) && has_length
-    };
-    POWERS.iter().any(is_in_unit)
+    let mut duration = unused::Duration::default();
+    let mut lengths = (calls.all.iter()).filter_map(|call| call.answered().zip(length(call)));
+    lengths.all(|(row, length)| duration.see(length, table.cell(row, at))) && duration.fits()
 }
 
 /// Whether only compare-and-sets have the field, and their value is no pair of old and new.
@@ -381,7 +359,7 @@ fn refusal(
         Role::Result | Role::Error => is_answer && may_be_whole(at),
         Role::Status => is_answer && column.has_few_words() && may_be_whole(at),
         Role::Found | Role::Applied => is_answer && is_flag,
-        Role::Version => is_answer && may_be_version(column),
+        Role::Version => is_answer && unused::names_version(&column.name),
         Role::Value | Role::Old | Role::New => {
             column.all(|v| !matches!(v, Value::Bool(_)))
                 && (spread.answers_to_reads == 0 || may_be_whole(at))

@@ -18,7 +18,7 @@ use super::table::{Col, Row, Table};
 use super::watch;
 use crate::formats::lexicon::{Meaning, Role, Usage};
 use crate::formats::map::{Map, Rival, word_of};
-use crate::formats::routes::{self, Hidden, PARTS_MAX, Request, Route, Routes, Sent};
+use crate::formats::routes::{self, KeyEvidence, PARTS_MAX, Request, Route, Routes, Sent};
 use crate::formats::unused::{self, Reading, Unused};
 use crate::history::Value;
 
@@ -120,9 +120,9 @@ impl<'t> Field<'t> {
         names
     }
 
-    fn hidden_key(&self, data: &Data, calls: &Calls) -> Option<Hidden> {
+    fn hidden_key(&self, data: &Data, calls: &Calls) -> Option<KeyEvidence> {
         if self.are_keys {
-            return routes::keep_functions_apart(&self.requests).then_some(Hidden::Perhaps);
+            return routes::keep_functions_apart(&self.requests).then_some(KeyEvidence::Weak);
         }
         let mut sent = Sent::default();
         for argument in calls.all.iter().filter_map(|call| data.argument(call).ok()) {
@@ -142,7 +142,8 @@ impl<'t> Field<'t> {
         let may_be_unique = !reads.any(has_data)
             && self.routes.has_segments()
             && !self.routes.agree(&self.requests);
-        Hidden::of(&self.routes, &self.requests, &sent).or(may_be_unique.then_some(Hidden::Perhaps))
+        KeyEvidence::of(&self.routes, &self.requests, &sent)
+            .or(may_be_unique.then_some(KeyEvidence::Weak))
     }
 
     /// The entries that make a part that varies the key.
@@ -180,7 +181,7 @@ impl<'t> Field<'t> {
         )
     }
 
-    fn doubt(&self, table: &Table, roles: &[Role], hidden: Hidden) -> Doubt {
+    fn doubt(&self, table: &Table, roles: &[Role], evidence: KeyEvidence) -> Doubt {
         let path = &table.columns[self.at].path;
         let options =
             Vec::from_iter(self.choices(table, roles).iter().map(Map::option)).join(" or ");
@@ -189,7 +190,7 @@ impl<'t> Field<'t> {
                 "the routes in `{path}` do not show which of their parts is the key. Pass \
                  {options}, where segments are counted from 0; {BY_FUNCTION}"
             ),
-            is_of_valid_too: hidden == Hidden::Likely,
+            is_of_valid_too: evidence == KeyEvidence::Strong,
         }
     }
 

@@ -6,7 +6,7 @@ use super::calls::{Call, Calls};
 use super::clock::Clock;
 use super::data::Data;
 use super::table::{Col, Column, Row};
-use crate::formats::lexicon::{self, Meaning, Role};
+use crate::formats::lexicon::{self, Meaning, Role, Usage};
 use crate::formats::unused::{self, End, Event, Unused};
 use crate::history::Value;
 
@@ -77,6 +77,14 @@ pub(super) fn records<'v>(
             .filter(|_| begins && end == End::NotYet || f == "txn");
         let mut times = [Role::Time, Role::Start, Role::End].into_iter();
         let named = client.and_then(|at| lexicon::process(table.cell(row, at)?));
+        let key = result.as_ref().and_then(|_| data.key(call).ok()?);
+        let is_in_result = f == "txn" || data.usage(call) == Usage::Reads;
+        let shown =
+            result.map(
+                |result| {
+                    if is_in_result { result } else { data.argument(call).unwrap_or_default() }
+                },
+            );
         let event = Event {
             client: named.unwrap_or(if calls.lack_clients { row as i64 } else { call.client }),
             f,
@@ -84,8 +92,8 @@ pub(super) fn records<'v>(
             end,
             time: times.find_map(|role| clock.exact((table, roles), row, role)),
             holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
-            is_pair: argument.is_some_and(|argument| unused::reads_pair(f, argument)),
-            steps: result.as_ref().filter(|_| f == "txn"),
+            key: key.as_ref(),
+            data: shown.as_ref(),
         };
         let values = values.iter().map(|(number, value)| (*number, &**value));
         unused.see(event, &Vec::from_iter(values));

@@ -15,12 +15,12 @@ use crate::formats::unused::names_key;
 
 /// The evidence for such a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::formats) enum Hidden {
+pub(in crate::formats) enum KeyEvidence {
     /// The functions have nothing in common that varies. If they encode their keys in different
     /// ways, a correct store seems broken.
-    Perhaps,
+    Weak,
     /// The functions have the same words in different parts, or in different spellings.
-    Likely,
+    Strong,
 }
 
 /// What the calls have in their arguments.
@@ -34,13 +34,13 @@ pub(in crate::formats) struct Sent {
 type Texts<'r> = FxHashSet<&'r str>;
 
 /// A part of one function's routes that varies, and that another function lacks or fills otherwise.
-struct Stray<'r> {
+struct Unshared<'r> {
     f: &'r str,
     name: Cow<'r, str>,
     values: Texts<'r>,
 }
 
-impl Stray<'_> {
+impl Unshared<'_> {
     /// Whether its values are like `all` or `2`, which are no encodings of anything.
     fn looks_like_option(&self) -> bool {
         let is_word = |text: &str| text.bytes().all(|letter| letter.is_ascii_lowercase());
@@ -67,7 +67,7 @@ fn named_texts(route: Route<'_>) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
         .chain(parameters)
 }
 
-fn strays<'r>(requests: &[Request<'r>], functions: &Texts<'r>) -> Vec<Stray<'r>> {
+fn unshared<'r>(requests: &[Request<'r>], functions: &Texts<'r>) -> Vec<Unshared<'r>> {
     let mut parts = FxHashMap::<Cow<str>, FxHashMap<&str, Texts>>::default();
     for (f, route) in requests {
         for (name, text) in named_texts(*route) {
@@ -84,7 +84,7 @@ fn strays<'r>(requests: &[Request<'r>], functions: &Texts<'r>) -> Vec<Stray<'r>>
     let is_no_id = |text: &&str| repeated.contains(text) || decoded(text).contains([' ', '+']);
     let may_be_keys = |values: &Texts| values.len() > 1 && values.iter().any(is_no_id);
     parts.retain(|_, by_function| by_function.values().any(may_be_keys));
-    let mut strays = Vec::new();
+    let mut unshared = Vec::new();
     for (name, by_function) in &parts {
         for (f, values) in by_function {
             let agrees = |f| {
@@ -93,7 +93,7 @@ fn strays<'r>(requests: &[Request<'r>], functions: &Texts<'r>) -> Vec<Stray<'r>>
                     .is_some_and(|other| !other.is_disjoint(values))
             };
             if !functions.iter().all(agrees) {
-                strays.push(Stray {
+                unshared.push(Unshared {
                     f,
                     name: name.clone(),
                     values: values.clone(),
@@ -101,13 +101,13 @@ fn strays<'r>(requests: &[Request<'r>], functions: &Texts<'r>) -> Vec<Stray<'r>>
             }
         }
     }
-    strays
+    unshared
 }
 
-impl Hidden {
-    pub fn of(routes: &Routes, requests: &[Request], sent: &Sent) -> Option<Hidden> {
+impl KeyEvidence {
+    pub fn of(routes: &Routes, requests: &[Request], sent: &Sent) -> Option<KeyEvidence> {
         if have_two_spellings(requests) {
-            return Some(Hidden::Likely);
+            return Some(KeyEvidence::Strong);
         }
         let counts =
             FxHashSet::from_iter(requests.iter().map(|own| routes.parts_of_key(*own).len()));
@@ -130,33 +130,33 @@ impl Hidden {
                 .or_default()
                 .extend(route.texts().flat_map(words));
         }
-        let mut strays = strays(requests, &words_of.keys().copied().collect());
+        let mut unshared = unshared(requests, &words_of.keys().copied().collect());
         // A compare-and-set reads too, so it may share the options of reads.
         let is_write = |f: &&str| Usage::of(f) == Some(Usage::Writes);
         let has_writes = words_of.keys().any(is_write);
         words_of.retain(|f, _| needs_key(f) && !(has_writes && Usage::of(f) == Some(Usage::Swaps)));
         let varying = varying(requests, |(_, route)| route.texts().flat_map(words));
-        let is_shared = |stray: &Stray| {
-            let own = stray.values.iter().flat_map(|text| words(text));
+        let is_shared = |part: &Unshared| {
+            let own = part.values.iter().flat_map(|text| words(text));
             let own = Texts::from_iter(own.filter(|word| varying.contains(word)));
             words_of.len() > 1 && words_of.values().all(|other| !other.is_disjoint(&own))
         };
-        if strays.iter().any(is_shared) {
-            return Some(Hidden::Likely);
+        if unshared.iter().any(is_shared) {
+            return Some(KeyEvidence::Strong);
         }
-        strays.retain(|stray| {
-            !stray
+        unshared.retain(|part| {
+            !part
                 .values
                 .iter()
                 .all(|text| sent.values.contains(&*decoded(text)))
         });
         let may_have_key = |f: &&str| {
             let sends_key = sent.has_objects && Usage::of(f) != Some(Usage::Reads);
-            sends_key || strays.iter().any(|stray| stray.f == *f)
+            sends_key || unshared.iter().any(|part| part.f == *f)
         };
         let is_in_all = words_of.keys().all(may_have_key)
-            && (strays.iter()).any(|stray| sent.has_objects || !stray.looks_like_option());
-        let is_possible = is_in_all || strays.iter().any(Stray::looks_like_key);
-        (is_possible && !is_whole_key).then_some(Hidden::Perhaps)
+            && (unshared.iter()).any(|part| sent.has_objects || !part.looks_like_option());
+        let is_possible = is_in_all || unshared.iter().any(Unshared::looks_like_key);
+        (is_possible && !is_whole_key).then_some(KeyEvidence::Weak)
     }
 }

@@ -125,8 +125,8 @@ mod tests {
                 end: if begins { End::NotYet } else { End::NoSuccess },
                 time: None,
                 holds_keys: false,
-                is_pair: false,
-                steps: None,
+                key: None,
+                data: None,
             };
             field.see(event, &Value::str(value));
         }

@@ -4,8 +4,9 @@ use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use super::omissions::Omissions;
-use super::{Event, Unused, is_sentence, is_words, names_node};
+use super::agreement::Agreement;
+use super::omissions::{Omissions, Request};
+use super::{Duration, End, Event, Unused, is_sentence, is_words, names_node, names_version};
 use crate::formats::lexicon::{self, Role};
 use crate::history::Value;
 
@@ -26,7 +27,8 @@ const PHASE_CALLS_MIN: usize = 8;
 /// So many calls show that a word only follows from their function.
 const CALLS_FOR_FUNCTION_MIN: usize = 32;
 
-/// What the values of one field have shown in requests.
+/// What the values of one field have shown in calls. A completion stands in for an invocation that
+/// lacks the field.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     /// Whether a name that is usually incidental may name the object, as an array's index or a
@@ -42,16 +44,25 @@ pub(super) struct Requests {
     is_scope: bool,
     /// Whether its name says that it is something else than a key.
     has_other_meaning: bool,
+    /// The same in a completion, which may also have a version.
+    has_other_meaning_in_answers: bool,
     count: usize,
+    /// The successes that have the field, and the calls that have it only in their completions.
+    successes: usize,
+    answered: usize,
+    /// Whether a completion had a value that its name explains.
+    has_remarks: bool,
+    agreement: Agreement,
+    duration: Duration,
     omissions: Omissions,
     /// Each value, with the first client and the first function that had it.
     values: FxHashMap<u64, (i64, u64)>,
     repeats: usize,
-    /// The repeats in another function. A route such as `/get/a` has none.
+    /// The repeats in another function, or in a transaction. A route such as `/get/a` has none.
     repeats_across: usize,
     has_flags: bool,
-    /// The value in each client's last request.
-    last: FxHashMap<i64, u64>,
+    /// The number of each client's last request with the field, and its value.
+    last: FxHashMap<i64, (usize, u64)>,
     /// How often a client has changed the value from one call to the next, and how often none did.
     changes: usize,
     kept: usize,
@@ -116,13 +127,13 @@ impl Requests {
             is_participle: !names_flag && words.last().is_some_and(|last| last.ends_with("ed")),
             is_scope: noun.is_some_and(|noun| is_scope(noun)),
             has_other_meaning: is_incidental && !is_place,
+            has_other_meaning_in_answers: is_incidental || names_version(name),
             ..Requests::default()
         }
     }
 
-    /// Returns whether the event is a completion that repeats the value of its invocation. A
-    /// request has its number among those of its client.
-    pub fn see(&mut self, event: Event, request: Option<usize>, value: &Value) -> bool {
+    /// Returns whether the event is a completion that repeats the value of its invocation.
+    pub fn see(&mut self, event: Event, request: Request, value: &Value) -> bool {
         if self.has_other_meaning {
             let may_be_key = is_name(value)
                 || matches!(value, Value::Int(_) | Value::Bool(_))
@@ -142,13 +153,40 @@ impl Requests {
         let Some(digest) = digest else {
             return false;
         };
-        let Some(request) = request else {
-            let asked = self.last.get(&event.client);
-            self.is_ruled_out |= digest != 0 && asked.is_some_and(|asked| *asked != digest);
-            return asked == Some(&digest) && !self.has_other_meaning;
-        };
+        let is_success = matches!(event.end, End::Success { .. });
+        self.successes += usize::from(is_success);
+        if !event.begins {
+            let last = self.last.get(&event.client);
+            if let Some((_, asked)) = last.filter(|(number, _)| *number == request.number) {
+                self.is_ruled_out |= digest != 0 && *asked != digest;
+                return *asked == digest && !self.has_other_meaning;
+            }
+            self.has_remarks = self.has_remarks
+                || self.has_other_meaning_in_answers
+                    && !self.is_tenant()
+                    && !value.as_name().is_some_and(names_key);
+            if !is_success || self.has_remarks {
+                return false;
+            }
+            self.answered += 1;
+            self.agreement.see(event, digest);
+            if let Some((start, end)) = request.time.zip(event.time) {
+                self.duration.see(end - start, Some(value));
+            }
+        }
+        self.see_call((event, request), value, digest, flag.is_some());
+        false
+    }
+
+    fn see_call(
+        &mut self,
+        (event, request): (Event, Request),
+        value: &Value,
+        digest: u64,
+        is_flag: bool,
+    ) {
         if value.as_name() != Some("") && !self.is_named_otherwise() {
-            self.omissions.see(event, request);
+            self.omissions.see(event, request.number);
         }
         self.count += 1;
         let function = FxBuildHasher.hash_one(event.f);
@@ -158,7 +196,7 @@ impl Requests {
         }
         if let Some((client, first_function)) = self.values.get(&digest) {
             self.repeats += 1;
-            self.repeats_across += usize::from(*first_function != function);
+            self.repeats_across += usize::from(*first_function != function || event.f == "txn");
             self.has_shared_text |= *client != event.client && is_name(value);
         } else if self.values.len() < VALUES_MAX {
             self.values.insert(digest, (event.client, function));
@@ -168,15 +206,14 @@ impl Requests {
             } else {
                 self.has_other_than_keys =
                     self.has_other_than_keys || !value.as_name().is_some_and(names_key);
-                self.has_other_than_words |= !is_words(value) && flag.is_none();
+                self.has_other_than_words |= !is_words(value) && !is_flag;
                 self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
             }
         }
-        if let Some(before) = self.last.insert(event.client, digest) {
+        if let Some((_, before)) = self.last.insert(event.client, (request.number, digest)) {
             self.changes += usize::from(before != digest);
             self.kept += usize::from(before == digest);
         }
-        false
     }
 
     /// Whether each client passes through its words once, as through the phases of a test.
@@ -198,19 +235,44 @@ impl Requests {
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
         let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
-        let may_accuse = !(self.has_flags && self.is_participle);
+        let is_answer = self.answered == self.count;
+        let may_excuse = !is_answer || self.is_spelled_as_key() || self.fits_reads();
+        let may_accuse =
+            !(self.has_flags && self.is_participle) && (!is_answer || self.may_accuse_as_answer());
         let directions = [
-            (by_values[0] || by_presence[0]).then_some(false),
+            (may_excuse && (by_values[0] || by_presence[0])).then_some(false),
             (may_accuse && (by_values[1] || by_presence[1])).then_some(true),
         ];
         directions.into_iter().flatten().filter(move |_| may_be_key)
     }
 
-    /// Jepsen's tests add fields freely, so beside the keys in their values, only a tenant or a
-    /// directory can withhold `valid`.
+    fn is_tenant(&self) -> bool {
+        self.is_scope && !self.is_place
+    }
+
+    /// Whether its name or its values are those of a tenant, a directory or a key.
+    fn is_spelled_as_key(&self) -> bool {
+        self.is_tenant() || !self.has_other_than_keys
+    }
+
+    fn has_only_words(&self) -> bool {
+        !self.has_other_than_words && !self.has_flags
+    }
+
+    /// Whether the results of reads follow the values in completions, as they follow no latency.
+    fn fits_reads(&self) -> bool {
+        self.repeats_across > 0 && self.agreement.allows_key() && !self.duration.fits()
+    }
+
+    /// Answers have measurements and flags of all kinds, and words that follow from the function.
+    fn may_accuse_as_answer(&self) -> bool {
+        let are_shared = self.repeats_across * REPEATS_ONE_IN >= self.count;
+        self.is_spelled_as_key() || self.has_only_words() && are_shared
+    }
+
+    /// Jepsen's tests add numbers and flags freely, beside the keys in their values.
     fn may_join_keys(&self, file: &Unused) -> bool {
-        let is_tenant = self.is_scope && !self.is_place || !self.has_other_than_keys;
-        !file.has_keys_in_values || file.has_pairs && is_tenant
+        !file.has_keys_in_values || self.is_spelled_as_key() || self.has_only_words()
     }
 
     fn is_named_otherwise(&self) -> bool {
@@ -227,7 +289,7 @@ impl Requests {
         let is_unset = self.has_flags && self.values.keys().all(|digest| *digest == 0);
         let is_possible = omissions.is_optional(file.calls) && !self.has_sentences && !is_unset;
         let may_excuse = repeats || is_short || has_names || self.is_scope;
-        let may_accuse = self.is_scope && !self.is_place && (repeats || omissions.given == 1)
+        let may_accuse = self.is_tenant() && (repeats || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);
         [may_excuse, may_accuse && self.may_join_keys(file)].map(|is_so| is_so && is_possible)
     }
@@ -243,7 +305,11 @@ impl Requests {
     /// same holds for a flag that some calls lack, or that varies in only one function, as that of
     /// a cache's hit does.
     fn by_values(&self, file: &Unused, has_key: bool) -> [bool; 2] {
-        let calls = file.calls;
+        // A call that did not succeed may lack what a response says.
+        let is_in_all_successes = self.successes == file.successes
+            && (self.answered > 0 || self.count < file.calls && self.may_accuse_as_answer());
+        let calls = if is_in_all_successes { self.count } else { file.calls };
+        let has_any_key = has_key || file.has_keys_in_values;
         let are_words = !self.has_other_than_words && !self.has_empty_text;
         let are_keys = !self.has_other_than_keys
             && !self.has_empty_text
@@ -269,10 +335,10 @@ impl Requests {
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
                 && (are_used_as_keys
-                    || are_keys && !has_key
+                    || are_keys && !has_any_key
                     || (are_keys || self.is_scope) && are_shared)
                 && !self.has_sentences
-                && (are_keys || !(self.has_phases() || has_key && self.has_settings()))
+                && (are_keys || !(self.has_phases() || has_any_key && self.has_settings()))
                 && (are_keys || !self.is_place || self.has_flags || self.is_scope && are_words)
                 && self.may_join_keys(file);
             [

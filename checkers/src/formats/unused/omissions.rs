@@ -7,11 +7,19 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::{End, Event};
 
+/// A request, among those of its client.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Request {
+    pub number: usize,
+    pub time: Option<i128>,
+}
+
 /// Counts requests by their functions and their clients.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     of_functions: FxHashMap<u64, usize>,
-    of_clients: FxHashMap<i64, usize>,
+    /// The last request of each client.
+    of_clients: FxHashMap<i64, Request>,
 }
 
 /// The requests that have one field.
@@ -27,13 +35,22 @@ pub(super) struct Omissions {
 }
 
 impl Tally {
-    /// Returns the number of the request among those of its client.
-    pub fn add(&mut self, event: Event) -> usize {
+    fn add(&mut self, event: Event) -> Request {
         let function = FxBuildHasher.hash_one(event.f);
         *self.of_functions.entry(function).or_default() += 1;
-        let of_client = self.of_clients.entry(event.client).or_default();
-        *of_client += 1;
-        *of_client
+        let last = self.of_clients.entry(event.client).or_default();
+        last.number += 1;
+        last.time = event.time;
+        *last
+    }
+
+    /// Returns the request that the event begins or completes, and counts a new one.
+    pub fn request_of(&mut self, event: Event) -> Request {
+        if event.begins {
+            return self.add(event);
+        }
+        let last = self.of_clients.get(&event.client);
+        last.copied().unwrap_or_default()
     }
 }
 
@@ -57,10 +74,12 @@ impl Omissions {
         let (functions, clients) = (&self.having.of_functions, &self.having.of_clients);
         let mixed = functions
             .iter()
-            .filter(|(f, count)| all.of_functions[f] > **count);
-        let is_kept = clients
-            .iter()
-            .all(|(client, count)| all.of_clients[client] == *count);
+            .filter(|(f, count)| all.of_functions.get(f) > Some(*count));
+        let is_kept = clients.iter().all(|(client, own)| {
+            all.of_clients
+                .get(client)
+                .is_some_and(|last| last.number == own.number)
+        });
         mixed.count() >= 2 && (self.has_gap || is_kept)
     }
 }

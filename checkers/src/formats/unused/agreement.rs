@@ -1,0 +1,74 @@
+//! Tells whether reads agree better with the calls before them if a field sets the calls apart.
+//!
+//! A read often returns what the last call on its object has read or written. A key therefore makes
+//! more reads agree, and a measurement makes fewer.
+
+use std::hash::BuildHasher;
+
+use rustc_hash::{FxBuildHasher, FxHashMap};
+
+use super::Event;
+use crate::formats::lexicon::{Usage, is_zero};
+use crate::history::Value;
+
+/// Only so many calls and steps of transactions are compared.
+const STEPS_MAX: usize = 4096;
+
+#[derive(Debug, Default)]
+pub(super) struct Agreement {
+    steps: usize,
+    /// The last data of each key, and of each key with each value of the field.
+    last: FxHashMap<(u64, Option<u64>), u64>,
+    /// The reads with data that agree with the last call on their key.
+    without_field: usize,
+    /// The same, among the calls with their value of the field.
+    with_field: usize,
+    has_data: bool,
+}
+
+fn digest(value: &Value) -> u64 {
+    FxBuildHasher.hash_one(value.identity())
+}
+
+impl Agreement {
+    /// Notes a completion, with the digest of the field's value.
+    pub fn see(&mut self, event: Event, field: u64) {
+        let Some(data) = event.data.filter(|_| self.steps < STEPS_MAX) else {
+            return;
+        };
+        if event.f == "txn" {
+            let steps = data.clone().unpacked();
+            for step in steps.as_items().unwrap_or_default() {
+                if let Some([f, key, data]) = step.as_items() {
+                    self.see_step(f.as_name().unwrap_or_default(), key, data, field);
+                }
+            }
+            return;
+        }
+        let is_swap = Usage::of(event.f) == Some(Usage::Swaps);
+        match (event.key, data.as_items()) {
+            (None, Some([key, data])) if !is_swap || data.as_items().is_some() => {
+                self.see_step(event.f, key, data, field);
+            }
+            (key, _) => self.see_step(event.f, key.unwrap_or(&Value::Nil), data, field),
+        }
+    }
+
+    fn see_step(&mut self, f: &str, key: &Value, data: &Value, field: u64) {
+        self.steps += 1;
+        // A list ends with its newest element, and a compare-and-set with its new value.
+        let newest = data.as_items().and_then(<[Value]>::last).unwrap_or(data);
+        let shows_data = Usage::of(f) == Some(Usage::Reads) && !is_zero(data);
+        let (key, newest) = (digest(key), digest(newest));
+        let [without_field, with_field] = [None, Some(field)]
+            .map(|field| self.last.insert((key, field), newest) == Some(newest) && shows_data);
+        self.without_field += usize::from(without_field);
+        self.with_field += usize::from(with_field);
+        self.has_data |= shows_data;
+    }
+
+    /// Whether some reads have data, and no fewer of them agree with the field than without it.
+    pub fn allows_key(&self) -> bool {
+        self.has_data && self.with_field >= self.without_field
+    }
+}
