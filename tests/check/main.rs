@@ -12,6 +12,7 @@ mod forms;
 mod guesses;
 mod impossible;
 mod joins;
+mod keys;
 mod labels;
 mod layouts;
 mod members;

@@ -226,6 +226,7 @@ impl Layout {
         let clock = Clock::infer(&table, &roles)?;
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
         keys::require((&table, &roles), &calls)?;
+        calls.default_key = keys::default_key((&table, &roles), &calls);
         (guesses.doubts).extend(keys::doubt((&table, &roles), &calls));
         guesses
             .rivals
@@ -444,7 +445,7 @@ impl Layout {
             process: Process::Client(event.process),
             f: self.name_in_history(function, has_found_key),
             value: versions::joined(fields, (&call, function.usage), kind, value),
-            key: data.key(&call)?,
+            key: (data.key(&call)?).or_else(|| self.calls.default_key.of(&call)),
             // An error would leave open whether the store has compared the value.
             error: (is_end && may_have_error && call.outcome != Meaning::No)
                 .then(|| {

@@ -49,11 +49,6 @@ pub(super) fn find(
     start: Instant,
 ) -> Option<String> {
     let is_valid = analysis.report.validity == Validity::Valid;
-    let doubts = &analysis.reading.doubts;
-    let doubt = if is_valid { &doubts.of_valid } else { &doubts.of_violation };
-    if doubt.is_some() {
-        return doubt.clone();
-    }
     let check = |path: &Path| {
         let first = analysis.reading.choices.clone();
         let choices = path.iter().fold(first, |all, it| all.with(&it.other));
@@ -64,6 +59,7 @@ pub(super) fn find(
         }
         finish(reading, fed.ok()?, (source, request), (start, false)).ok()
     };
+    let is_doubted = |checked: &Analysis| checked.reading.doubts.of_violation.is_some();
     let mut readings = Readings {
         is_valid,
         open: VecDeque::new(),
@@ -83,7 +79,7 @@ pub(super) fn find(
         let result = match tried.report.validity {
             Validity::Invalid if is_valid => "a violation",
             Validity::Valid if !is_valid => "valid",
-            Validity::Invalid if tried.reading.doubts.of_violation.is_some() => "undecided",
+            Validity::Invalid if is_doubted(&tried) && !is_doubted(analysis) => "undecided",
             Validity::Unknown if tried.report.shows_nothing && (is_valid || !names_outcomes) => {
                 continue;
             }
@@ -98,7 +94,9 @@ pub(super) fn find(
         return Some(reason(&path, is_valid, result));
     }
     let unchecked = format!("not checked, beyond the limit of {READINGS_MAX} other readings,");
-    (readings.open.front()).map(|path| reason(path, is_valid, &unchecked))
+    let unchecked = (readings.open.front()).map(|path| reason(path, is_valid, &unchecked));
+    let doubts = &analysis.reading.doubts;
+    unchecked.or_else(|| if is_valid { &doubts.of_valid } else { &doubts.of_violation }.clone())
 }
 
 /// Adds to an error about a result the option of a reading that has no such error, if there is one.

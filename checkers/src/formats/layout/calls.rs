@@ -38,6 +38,26 @@ impl Call {
     }
 }
 
+/// Which of the calls without a key are for an object of their own, as for a default tenant.
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) enum DefaultKey {
+    #[default]
+    OfNone,
+    OfUnsuccessful,
+    OfAll,
+}
+
+impl DefaultKey {
+    pub fn of(self, call: &Call) -> Option<Value> {
+        let applies = match self {
+            DefaultKey::OfNone => false,
+            DefaultKey::OfUnsuccessful => matches!(call.outcome, Meaning::Info | Meaning::Fail),
+            DefaultKey::OfAll => true,
+        };
+        applies.then(|| Value::str(""))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     pub all: Vec<Call>,
@@ -52,6 +72,7 @@ pub(super) struct Calls {
     pub lack_clients: bool,
     /// Whether a client began a call before its last one ended, and no ID tells them apart.
     pub have_overlapped: bool,
+    pub default_key: DefaultKey,
     /// The pending call of each client or ID.
     open: FxHashMap<String, usize>,
     names: FxHashMap<String, i64>,

@@ -136,20 +136,28 @@ impl Data<'_> {
         Some(key.unwrap_or_else(|| part.into_owned()))
     }
 
-    /// Several fields, such as a table and a row, make one key. A repeated key counts once.
+    /// Several fields, such as a table and a row, make one key. A repeated key counts once, and a
+    /// completion may add a part that its invocation lacks.
     pub fn key(&self, call: &Call) -> Settled<Option<Value>> {
-        let of_row = |row| {
-            let parts = self.roles.all(Role::Key).iter();
-            let mut parts: Vec<Value> = parts
-                .filter(|at| !self.roles.repeated_keys.contains(at))
-                .filter_map(|at| self.part_of_key(call, row, *at))
-                .filter(|part| part.as_name() != Some(""))
-                .collect();
+        let parts = self.roles.all(Role::Key).iter().copied();
+        let parts = parts.filter(|at| !self.roles.repeated_keys.contains(at));
+        let part =
+            |row, at| (self.part_of_key(call, row, at)).filter(|own| own.as_name() != Some(""));
+        let joined = |mut parts: Vec<Value>| {
             if parts.len() > 1 { Some(Value::List(parts)) } else { parts.pop() }
         };
+        let of_row = |row| joined(parts.clone().filter_map(|at| part(row, at)).collect());
         let mut keys = call.rows().filter_map(|row| Some((row, of_row(row)?)));
         match (keys.next(), keys.next()) {
-            (Some((_, asked)), Some((row, key))) if key != asked && !is_zero(&key) => {
+            (Some((first, asked)), Some((row, key))) if key != asked && !is_zero(&key) => {
+                let agrees = |at| (part(first, at).zip(part(row, at))).is_none_or(|(a, b)| a == b);
+                let is_key = |at: Col| Role::Key.fits(&self.table.columns[at].name);
+                if parts.clone().all(agrees) && !parts.clone().all(is_key) {
+                    let of_call = parts
+                        .clone()
+                        .filter_map(|at| part(first, at).or(part(row, at)));
+                    return Ok(joined(of_call.collect()));
+                }
                 let found = format!("a response for the key {key}");
                 let expected = format!("one for {asked}");
                 Err(Refusal::of(self.table, row, [&found, &expected], []))

@@ -1,8 +1,8 @@
 //! Finds where a call repeats its key, and the responses that have another one than their request.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::calls::{Call, Calls};
+use super::calls::{Call, Calls, DefaultKey};
 use super::guesses::Doubt;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
@@ -84,6 +84,23 @@ pub(super) fn require((table, roles): (&Table, &Roles), calls: &Calls) -> Settle
         [&found, "a key in every request"],
         choices,
     ))
+}
+
+/// A field that is named like a key has no default, and a function that never has a key may be for
+/// all objects.
+pub(super) fn default_key((table, roles): (&Table, &Roles), calls: &Calls) -> DefaultKey {
+    let parts = roles.all(Role::Key);
+    let has_key = |call: &&Call| (parts.iter()).any(|at| cells(table, call, *at).next().is_some());
+    let keyed = FxHashSet::from_iter(calls.all.iter().filter(has_key).map(|call| call.f));
+    let shows_default =
+        |call: &Call| call.outcome == Meaning::Ok && keyed.contains(&call.f) && !has_key(&call);
+    if keyed.is_empty() || (parts.iter()).any(|at| Role::Key.fits(&table.columns[*at].name)) {
+        DefaultKey::OfNone
+    } else if calls.all.iter().any(shows_default) {
+        DefaultKey::OfAll
+    } else {
+        DefaultKey::OfUnsuccessful
+    }
 }
 
 /// An update with an unknown outcome may have changed any object, if it lacks a part of its key

@@ -67,8 +67,9 @@ impl Agreement {
         self.has_data |= shows_data;
     }
 
-    /// Whether some reads have data, and no fewer of them agree with the field than without it.
-    pub fn allows_key(&self) -> bool {
-        self.has_data && self.with_field >= self.without_field
+    /// Whether no fewer reads agree with the field than without it. `None` if no read has data.
+    pub fn allows_key(&self) -> Option<bool> {
+        self.has_data
+            .then_some(self.with_field >= self.without_field)
     }
 }

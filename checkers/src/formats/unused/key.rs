@@ -155,6 +155,7 @@ impl Requests {
         };
         let is_success = matches!(event.end, End::Success { .. });
         self.successes += usize::from(is_success);
+        self.agreement.see(event, digest);
         if !event.begins {
             let last = self.last.get(&event.client);
             if let Some((_, asked)) = last.filter(|(number, _)| *number == request.number) {
@@ -169,7 +170,6 @@ impl Requests {
                 return false;
             }
             self.answered += 1;
-            self.agreement.see(event, digest);
             if let Some((start, end)) = request.time.zip(event.time) {
                 self.duration.see(end - start, Some(value));
             }
@@ -235,8 +235,8 @@ impl Requests {
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
         let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
-        let is_answer = self.answered == self.count;
-        let may_excuse = !is_answer || self.is_spelled_as_key() || self.fits_reads();
+        let is_answer = self.answered > 0 || self.is_only_in_successes(file);
+        let may_excuse = !is_answer || self.may_excuse_as_answer();
         let may_accuse =
             !(self.has_flags && self.is_participle) && (!is_answer || self.may_accuse_as_answer());
         let directions = [
@@ -244,6 +244,11 @@ impl Requests {
             (may_accuse && (by_values[1] || by_presence[1])).then_some(true),
         ];
         directions.into_iter().flatten().filter(move |_| may_be_key)
+    }
+
+    /// A call that did not succeed may lack what a response says.
+    fn is_only_in_successes(&self, file: &Unused) -> bool {
+        self.successes == file.successes && self.count != file.calls
     }
 
     fn is_tenant(&self) -> bool {
@@ -259,15 +264,18 @@ impl Requests {
         !self.has_other_than_words && !self.has_flags
     }
 
-    /// Whether the results of reads follow the values in completions, as they follow no latency.
-    fn fits_reads(&self) -> bool {
-        self.repeats_across > 0 && self.agreement.allows_key() && !self.duration.fits()
+    /// The results of reads follow a key, but no latency and no ID.
+    fn may_excuse_as_answer(&self) -> bool {
+        let Some(do_reads_agree) = self.agreement.allows_key() else {
+            return self.is_spelled_as_key() || self.has_only_words();
+        };
+        self.is_spelled_as_key() && self.repeats > 0
+            || do_reads_agree && self.repeats_across > 0 && !self.duration.fits()
     }
 
-    /// Answers have measurements and flags of all kinds, and words that follow from the function.
+    /// Answers have measurements, flags and IDs, and words that follow from the function.
     fn may_accuse_as_answer(&self) -> bool {
-        let are_shared = self.repeats_across * REPEATS_ONE_IN >= self.count;
-        self.is_spelled_as_key() || self.has_only_words() && are_shared
+        self.is_spelled_as_key() || self.has_only_words() && self.repeats_across > 0
     }
 
     /// Jepsen's tests add numbers and flags freely, beside the keys in their values.
@@ -287,7 +295,10 @@ impl Requests {
         let is_short = file.calls <= CHANCE_MAX;
         // A flag that is never set says the same as one that is left out.
         let is_unset = self.has_flags && self.values.keys().all(|digest| *digest == 0);
-        let is_possible = omissions.is_optional(file.calls) && !self.has_sentences && !is_unset;
+        let is_possible = omissions.is_optional(file.calls)
+            && !self.is_only_in_successes(file)
+            && !self.has_sentences
+            && !is_unset;
         let may_excuse = repeats || is_short || has_names || self.is_scope;
         let may_accuse = self.is_tenant() && (repeats || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);
@@ -305,10 +316,7 @@ impl Requests {
     /// same holds for a flag that some calls lack, or that varies in only one function, as that of
     /// a cache's hit does.
     fn by_values(&self, file: &Unused, has_key: bool) -> [bool; 2] {
-        // A call that did not succeed may lack what a response says.
-        let is_in_all_successes = self.successes == file.successes
-            && (self.answered > 0 || self.count < file.calls && self.may_accuse_as_answer());
-        let calls = if is_in_all_successes { self.count } else { file.calls };
+        let calls = if self.is_only_in_successes(file) { self.count } else { file.calls };
         let has_any_key = has_key || file.has_keys_in_values;
         let are_words = !self.has_other_than_words && !self.has_empty_text;
         let are_keys = !self.has_other_than_keys
@@ -330,7 +338,7 @@ impl Requests {
             [is_switched && has_evidence, false]
         } else {
             let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
-                && (!has_key || are_words)
+                && (!has_key || are_words || self.is_spelled_as_key() && self.repeats_across > 0)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
