@@ -338,11 +338,16 @@ fn a_route_may_be_relative_or_only_a_query() {
 
 #[test]
 fn a_client_may_add_the_route_to_its_completions() {
-    for store in ["correct", "ignores keys"] {
+    // The invocations of all functions lack it, or those of reads.
+    for (store, f) in [
+        ("correct", ""),
+        ("ignores keys", ""),
+        ("ignores keys", "get"),
+    ] {
         let [_, text] = in_both_forms(&on_two_keys(["/kv/K"; 2], store));
         let without = |key| format!(r#""url":"/kv/{key}","#);
         let lines = text.lines().map(|line| {
-            if line.contains("invoke") {
+            if line.contains("invoke") && line.contains(f) {
                 line.replace(&without("x"), "").replace(&without("y"), "")
             } else {
                 line.to_owned()

@@ -142,7 +142,7 @@ impl Extras {
             let streamed = self.routes.entry(*number).or_default();
             let fields = streamed.see(op, event.holds_keys, route);
             routes.extend(fields.map(|fields| (*number, fields)));
-            !streamed.is_in_invocations
+            !streamed.is_in_invocations()
         });
         for (number, fields) in &routes {
             values.extend(fields.path.as_ref().map(|path| (*number, path)));

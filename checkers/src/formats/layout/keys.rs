@@ -3,6 +3,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::{Call, Calls, DefaultKey};
+use super::failures::error_of;
 use super::guesses::Doubt;
 use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
@@ -10,7 +11,7 @@ use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table, opened};
 use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
 use crate::formats::map::{Map, word_of};
-use crate::history::Value;
+use crate::history::{Op, OpType, Value};
 
 fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = &'a Value> {
     let cells = call.rows().filter_map(move |row| table.cell(row, at));
@@ -103,13 +104,28 @@ pub(super) fn default_key((table, roles): (&Table, &Roles), calls: &Calls) -> De
     }
 }
 
+/// Whether a call is an update with an unknown outcome, even by what the map says of its error.
+fn is_open_update((table, roles): (&Table, &Roles), calls: &Calls, call: &Call) -> bool {
+    let function = &calls.functions.all[call.f as usize];
+    if function.usage == Usage::Reads || call.outcome != Meaning::Info {
+        return false;
+    }
+    let error = call
+        .answered()
+        .and_then(|row| error_of((table, roles), row));
+    let mut end = Op {
+        kind: OpType::Info,
+        error: error.map(|(_, error)| error.clone()),
+        ..Op::default()
+    };
+    table.map.reinterpret(&mut end);
+    end.kind != OpType::Fail
+}
+
 /// An update with an unknown outcome may have changed any object, if it lacks a part of its key
 /// that every success has, or that only completions have.
 pub(super) fn doubt((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Doubt> {
-    let is_open = |call: &&Call| {
-        let reads = calls.functions.all[call.f as usize].usage == Usage::Reads;
-        !reads && call.outcome == Meaning::Info
-    };
+    let is_open = |call: &&Call| is_open_update((table, roles), calls, call);
     let lacks = |call: &Call, at: Col| call.rows().all(|row| table.whole(row, at).is_none());
     let is_from_responses = |at: Col| {
         let is_asked = |call: &Call| {

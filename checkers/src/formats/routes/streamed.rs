@@ -5,7 +5,7 @@
 
 use std::hash::BuildHasher;
 
-use rustc_hash::{FxBuildHasher, FxHashMap};
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use super::{Route, value_of};
 use crate::formats::lexicon::Usage;
@@ -20,8 +20,8 @@ const CALLS_MAX: usize = 1 << 16;
 pub(in crate::formats) struct Streamed {
     /// The digest of the first route for each function and key.
     firsts: FxHashMap<u64, u64>,
-    /// Whether invocations have them. Otherwise a client has added them to its completions.
-    pub is_in_invocations: bool,
+    /// The functions whose invocations have them. A client adds any others to its completions.
+    asking: FxHashSet<u64>,
     pub needs_whole_file: bool,
 }
 
@@ -33,12 +33,18 @@ pub(in crate::formats) struct Fields {
 }
 
 impl Streamed {
+    pub fn is_in_invocations(&self) -> bool {
+        !self.asking.is_empty()
+    }
+
     /// Returns the fields of an invocation's route. `holds_keys` says whether the call has its keys
     /// in its value.
     pub fn see(&mut self, op: &Op, holds_keys: bool, route: Route) -> Option<Fields> {
         let is_invocation = op.kind == OpType::Invoke;
-        self.is_in_invocations |= is_invocation;
-        if !is_invocation && (self.is_in_invocations || op.kind != OpType::Ok) {
+        let function = FxBuildHasher.hash_one(&*op.f);
+        if is_invocation {
+            self.asking.insert(function);
+        } else if op.kind != OpType::Ok || self.asking.contains(&function) {
             return None;
         }
         let in_value = || op.value.as_items()?.first().filter(|_| op.f != "txn");
@@ -46,7 +52,7 @@ impl Streamed {
         // Without another key, each function may have a parameter of its own for it.
         let lacks_key = key.is_none() && !holds_keys && op.f != "txn";
         let query = lacks_key.then(|| Vec::from_iter(route.possible_keys()));
-        let call = FxBuildHasher.hash_one((&*op.f, &key));
+        let call = FxBuildHasher.hash_one((function, &key));
         let digest = FxBuildHasher.hash_one((route.path, query));
         if let Some(first) = self.firsts.get(&call) {
             self.needs_whole_file |= *first != digest;
