@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{check, expect};
+use super::{calls, check, expect};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Object {
@@ -79,6 +79,7 @@ fn a_key_may_be_in_completions_alone_and_beside_any_other() {
         ("org", [json!("acme"), json!("globex")]),
         ("tenant", [json!(1), json!(2)]),
         ("tenant", [json!("acme"), Value::Null]),
+        ("org", [json!("acme"), Value::Null]),
     ] {
         for (object, is_asked) in OBJECTS
             .into_iter()
@@ -125,8 +126,68 @@ fn an_update_without_an_outcome_or_a_key_may_have_changed_any_object() {
 }
 
 #[test]
+fn an_id_that_clients_share_in_their_requests_may_be_a_tenant() {
+    let ids = [1, 2].map(|number| json!(format!("{number}f2b8c1e-9a4d-4e7b-8c21-0d5e6f7a8b9c")));
+    for object in OBJECTS {
+        let events = history(object, &("org_id", ids.clone()), false);
+        expect(
+            &[],
+            &text(events, "org_id", true),
+            2,
+            &option(object, "org_id"),
+        );
+    }
+}
+
+#[test]
+fn a_timeout_need_not_be_of_the_default_tenant() {
+    let text = calls(&[
+        r#""op":"add","value":5,"status":"ok""#,
+        r#""op":"add","value":3,"status":"timeout""#,
+        r#""op":"add","value":1,"status":"ok","tenant":"acme""#,
+        r#""op":"read","result":4,"status":"ok","tenant":"acme""#,
+        r#""op":"read","result":5,"status":"ok""#,
+    ]);
+    expect(&[], &text, 2, "key=tenant");
+    expect(
+        &["--map", "key=tenant"],
+        &text,
+        2,
+        "may have changed any key",
+    );
+}
+
+#[test]
+fn a_guarantee_stands_only_if_it_does_for_every_tenant() {
+    let field = ("tenant", [json!("acme"), json!("globex")]);
+    for last in [21, 23] {
+        let mut events = history(Object::Transaction, &field, true);
+        events[last]["value"][0][2].as_array_mut().unwrap().pop();
+        let (exit, says) = check(&["--map", "key=tenant", "-"], &text(events, "tenant", true));
+        assert_eq!(exit, 1, "{says}");
+        assert!(
+            says.contains("hold: `--consistency strong-session-serial"),
+            "{says}"
+        );
+    }
+}
+
+#[test]
+fn a_word_for_transactions_that_only_read_is_no_tenant() {
+    let mut events = history(
+        Object::Transaction,
+        &("mode", [Value::Null, Value::Null]),
+        false,
+    );
+    for event in &mut events {
+        event["mode"] = json!(if event["value"][0][0] == "r" { "ro" } else { "rw" });
+    }
+    expect(&[], &text(events, "mode", true), 0, "valid");
+}
+
+#[test]
 fn a_version_or_a_measurement_in_completions_excuses_no_stale_read() {
-    for name in ["revision", "zq"] {
+    for name in ["revision", "commit_index", "zq", "peer"] {
         let mut events = Vec::new();
         for number in 0..40 {
             let (update, is_stale) = (number % 2 == 0, number == 39);
@@ -134,7 +195,11 @@ fn a_version_or_a_measurement_in_completions_excuses_no_stale_read() {
             let (f, values) = call(Object::Register, update.then_some(data), &[data]);
             let end = if number == 20 { "info" } else { "ok" };
             for (kind, value) in ["invoke", end].into_iter().zip(values) {
-                let field = if name == "zq" { number % 3 } else { data };
+                let field = match name {
+                    "zq" => json!(number % 3),
+                    "peer" => json!(format!("/10.0.0.{}:9042", number % 3)),
+                    _ => json!(data),
+                };
                 events.push(
                     json!({"type": kind, "process": number, "f": f, "value": value, name: field}),
                 );

@@ -1,5 +1,7 @@
 //! Runs a separate single-object checker for each independent key.
 
+mod models;
+
 use std::collections::HashMap;
 
 use super::budget::Budget;
@@ -137,6 +139,7 @@ fn and(mut one: Report, mut other: Report) -> Report {
     if !untested(&other) {
         one.validity = one.validity.and(other.validity);
         one.unknown = one.unknown.or(other.unknown);
+        models::join(&mut one.figures, &other.figures);
         for claim in &mut one.claims {
             let same = other.claims.iter().find(|same| same.model == claim.model);
             claim.validity = same.map_or(claim.validity, |same| claim.validity.and(same.validity));

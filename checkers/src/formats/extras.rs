@@ -93,6 +93,8 @@ impl Extras {
             self.see_without(op);
         } else if op.kind == OpType::Ok {
             self.unused.count_success(&op.f);
+        } else if op.kind == OpType::Invoke && may_be_client(&op.process) {
+            self.unused.count_call();
         }
     }
 

@@ -146,7 +146,13 @@ pub(super) fn names_node(value: &Value) -> bool {
         || (["leader", "follower"].iter()).any(|role| text.eq_ignore_ascii_case(role))
         || text.contains("://")
         || text.parse::<IpAddr>().is_ok()
-        || text.parse::<SocketAddr>().is_ok()
+        || is_socket_address(text)
+}
+
+/// Java prints an address with a slash before it.
+pub(super) fn is_socket_address(text: &str) -> bool {
+    let address = text.strip_prefix('/').unwrap_or(text);
+    address.parse::<SocketAddr>().is_ok()
 }
 
 impl Unused {
@@ -163,10 +169,15 @@ impl Unused {
         self.fields.len() - 1
     }
 
-    /// Notes a success that came before the first field. This is faster than [`Unused::see`].
+    /// Notes an invocation that came before the first field. This is faster than [`Unused::see`].
+    #[inline]
+    pub fn count_call(&mut self) {
+        self.calls += 1;
+    }
+
+    /// The same for a success.
     #[inline]
     pub fn count_success(&mut self, f: &str) {
-        self.calls += 1;
         self.successes += 1;
         self.functions.count_success(f);
     }

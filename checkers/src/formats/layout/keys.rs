@@ -123,25 +123,30 @@ fn is_open_update((table, roles): (&Table, &Roles), calls: &Calls, call: &Call) 
 }
 
 /// An update with an unknown outcome may have changed any object, if it lacks a part of its key
-/// that every success has, or that only completions have.
+/// that every success has, or that no request is known to have.
 pub(super) fn doubt((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Doubt> {
-    let is_open = |call: &&Call| is_open_update((table, roles), calls, call);
-    let lacks = |call: &Call, at: Col| call.rows().all(|row| table.whole(row, at).is_none());
+    let parts = roles.all(Role::Key);
+    let has = |call: &Call, at: Col| call.rows().any(|row| table.whole(row, at).is_some());
+    let open = (calls.all.iter()).filter(|call| is_open_update((table, roles), calls, call));
+    let open = Vec::from_iter(open);
+    let is_missed = |at: Col| {
+        let having = calls.all.iter().filter(|call| has(call, at));
+        let functions = FxHashSet::from_iter(having.map(|call| call.f));
+        // Each function may have a field of its own for the key.
+        let needs_part =
+            |call: &Call| functions.contains(&call.f) || !parts.iter().any(|at| has(call, *at));
+        !functions.is_empty() && open.iter().any(|call| !has(call, at) && needs_part(call))
+    };
     let is_from_responses = |at: Col| {
         let is_asked = |call: &Call| {
-            call.asked()
-                .is_some_and(|row| table.whole(row, at).is_some())
+            (call.asked != call.answered || call.outcome == Meaning::Info)
+                && (call.asked()).is_some_and(|row| table.whole(row, at).is_some())
         };
         let mut successes = calls.all.iter().filter(|call| call.outcome == Meaning::Ok);
-        !calls.all.iter().any(is_asked) || successes.all(|call| !lacks(call, at))
+        !calls.all.iter().any(is_asked) || successes.all(|call| has(call, at))
     };
-    let mut parts = roles.all(Role::Key).iter().copied();
-    let at = parts.find(|at| {
-        !roles.repeated_keys.contains(at)
-            && table.columns[*at].filled > 0
-            && (calls.all.iter().filter(is_open)).any(|call| lacks(call, *at))
-            && is_from_responses(*at)
-    })?;
+    let mut own = (parts.iter().copied()).filter(|at| !roles.repeated_keys.contains(at));
+    let at = own.find(|at| !open.is_empty() && is_missed(*at) && is_from_responses(*at))?;
     let path = &table.columns[at].path;
     Some(Doubt {
         reason: format!(

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use percent_encoding::percent_decode_str;
 
 use crate::formats::lexicon::Role;
-use crate::formats::unused::{is_incidental, names_node};
+use crate::formats::unused::{is_incidental, is_socket_address, names_node};
 use crate::history::Value;
 
 /// The name of a parameter that has none, as in `/kv?a`.
@@ -27,7 +27,8 @@ impl<'r> Route<'r> {
     pub fn of(text: &'r str) -> Option<Route<'r>> {
         let has_parameters =
             |route: &Route| !route.query.is_empty() && (route.query != text || text.contains('&'));
-        Route::absolute(text).or_else(|| Route::relative(text).filter(has_parameters))
+        let route = Route::absolute(text).or_else(|| Route::relative(text).filter(has_parameters));
+        route.filter(|_| !is_socket_address(text))
     }
 
     /// The same in a field that has routes, where `kv/a` and `key=a` are routes too.

@@ -13,6 +13,8 @@ use crate::history::Value;
 
 /// Only so many calls and steps of transactions are compared.
 const STEPS_MAX: usize = 4096;
+/// A difference of so many calls may be chance.
+const CHANCE_MAX: usize = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct Agreement {
@@ -24,6 +26,8 @@ pub(super) struct Agreement {
     /// The same, among the calls with their value of the field.
     with_field: usize,
     has_data: bool,
+    /// How many updates, and how many reads, have each value of the field.
+    uses: FxHashMap<u64, [usize; 2]>,
 }
 
 fn digest(value: &Value) -> u64 {
@@ -58,13 +62,32 @@ impl Agreement {
         self.steps += 1;
         // A list ends with its newest element, and a compare-and-set with its new value.
         let newest = data.as_items().and_then(<[Value]>::last).unwrap_or(data);
-        let shows_data = Usage::of(f) == Some(Usage::Reads) && !is_zero(data);
+        let reads = Usage::of(f) == Some(Usage::Reads);
+        self.uses.entry(field).or_default()[usize::from(reads)] += 1;
+        let shows_data = reads && !is_zero(data);
         let (key, newest) = (digest(key), digest(newest));
         let [without_field, with_field] = [None, Some(field)]
             .map(|field| self.last.insert((key, field), newest) == Some(newest) && shows_data);
         self.without_field += usize::from(without_field);
         self.with_field += usize::from(with_field);
         self.has_data |= shows_data;
+    }
+
+    /// Whether some value marks the calls that only read, or those that only update.
+    pub fn follows_use(&self) -> bool {
+        let mut uses = self.uses.values();
+        uses.any(|[updates, reads]| updates * reads == 0 && updates + reads > CHANCE_MAX)
+    }
+
+    /// Whether the field has several values, but only one for each key, as a shard does.
+    pub fn follows_key(&self) -> bool {
+        let keys = self.last.keys().filter(|(_, field)| field.is_none());
+        self.uses.len() > 1 && 2 * keys.count() == self.last.len()
+    }
+
+    /// Whether clearly fewer reads agree with the field than without it.
+    pub fn contradicts_key(&self) -> bool {
+        self.with_field + CHANCE_MAX < self.without_field
     }
 
     /// Whether no fewer reads agree with the field than without it. `None` if no read has data.

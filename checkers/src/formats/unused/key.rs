@@ -75,6 +75,7 @@ pub(super) struct Requests {
     varied_functions: usize,
     has_other_than_nodes: bool,
     has_other_than_words: bool,
+    has_other_than_uuids: bool,
     has_empty_text: bool,
     has_sentences: bool,
     /// Whether two clients had the same text, which is then no request's ID.
@@ -92,6 +93,11 @@ fn is_name(value: &Value) -> bool {
     value
         .as_name()
         .is_some_and(|text| text.starts_with(char::is_alphabetic))
+}
+
+fn is_uuid(value: &Value) -> bool {
+    let groups = value.as_name().unwrap_or_default().split('-');
+    groups.map(str::len).eq([8, 4, 4, 4, 12])
 }
 
 /// Whether a value is like `/cfg/a`, `k1` or `key-2`.
@@ -197,7 +203,7 @@ impl Requests {
         if let Some((client, first_function)) = self.values.get(&digest) {
             self.repeats += 1;
             self.repeats_across += usize::from(*first_function != function || event.f == "txn");
-            self.has_shared_text |= *client != event.client && is_name(value);
+            self.has_shared_text |= *client != event.client && (is_name(value) || is_uuid(value));
         } else if self.values.len() < VALUES_MAX {
             self.values.insert(digest, (event.client, function));
             self.has_sentences |= is_sentence(value);
@@ -206,6 +212,7 @@ impl Requests {
             } else {
                 self.has_other_than_keys =
                     self.has_other_than_keys || !value.as_name().is_some_and(names_key);
+                self.has_other_than_uuids |= !is_uuid(value);
                 self.has_other_than_words |= !is_words(value) && !is_flag;
                 self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
             }
@@ -236,7 +243,7 @@ impl Requests {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
         let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
         let is_answer = self.answered > 0 || self.is_only_in_successes(file);
-        let may_excuse = !is_answer || self.may_excuse_as_answer();
+        let may_excuse = !is_answer || self.may_excuse_as_answer(file);
         let may_accuse =
             !(self.has_flags && self.is_participle) && (!is_answer || self.may_accuse_as_answer());
         let directions = [
@@ -252,7 +259,7 @@ impl Requests {
     }
 
     fn is_tenant(&self) -> bool {
-        self.is_scope && !self.is_place
+        self.is_scope && !self.is_place && !self.is_kind
     }
 
     /// Whether its name or its values are those of a tenant, a directory or a key.
@@ -264,13 +271,24 @@ impl Requests {
         !self.has_other_than_words && !self.has_flags
     }
 
+    /// Those of sessions and requests belong to one client.
+    fn has_shared_uuids(&self) -> bool {
+        !self.has_other_than_uuids && self.has_shared_text
+    }
+
     /// The results of reads follow a key, but no latency and no ID.
-    fn may_excuse_as_answer(&self) -> bool {
+    fn may_excuse_as_answer(&self, file: &Unused) -> bool {
         let Some(do_reads_agree) = self.agreement.allows_key() else {
             return self.is_spelled_as_key() || self.has_only_words();
         };
-        self.is_spelled_as_key() && self.repeats > 0
-            || do_reads_agree && self.repeats_across > 0 && !self.duration.fits()
+        if self.is_spelled_as_key() {
+            return self.repeats > 0 && !self.agreement.contradicts_key();
+        }
+        do_reads_agree
+            && self.repeats_across > 0
+            && !self.has_other_meaning_in_answers
+            && !self.duration.fits()
+            && !(self.successes == file.successes && self.agreement.follows_key())
     }
 
     /// Answers have measurements, flags and IDs, and words that follow from the function.
@@ -280,7 +298,9 @@ impl Requests {
 
     /// Jepsen's tests add numbers and flags freely, beside the keys in their values.
     fn may_join_keys(&self, file: &Unused) -> bool {
-        !file.has_keys_in_values || self.is_spelled_as_key() || self.has_only_words()
+        !file.has_keys_in_values
+            || self.is_spelled_as_key()
+            || (self.has_only_words() || self.has_shared_uuids()) && !self.agreement.follows_use()
     }
 
     fn is_named_otherwise(&self) -> bool {
@@ -322,7 +342,7 @@ impl Requests {
         let are_keys = !self.has_other_than_keys
             && !self.has_empty_text
             && (self.varied_functions > 0 || calls <= CHANCE_MAX);
-        let has_shared_words = self.has_shared_text && are_words;
+        let has_shared_words = self.has_shared_text && are_words || self.has_shared_uuids();
         let is_unlikely = if self.has_flags {
             self.is_named_otherwise()
                 || self.count < calls
@@ -338,7 +358,10 @@ impl Requests {
             [is_switched && has_evidence, false]
         } else {
             let are_used_as_keys = (self.repeats * REPEATS_ONE_IN >= calls || self.has_shared_text)
-                && (!has_key || are_words || self.is_spelled_as_key() && self.repeats_across > 0)
+                && (!has_key
+                    || are_words
+                    || has_shared_words
+                    || self.is_spelled_as_key() && self.repeats_across > 0)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls

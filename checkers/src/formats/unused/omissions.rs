@@ -69,7 +69,8 @@ impl Omissions {
         self.given < calls && 2 * self.failed < self.given
     }
 
-    /// Whether two functions come with and without it, and not only in one phase of a test.
+    /// Whether two functions come with and without it, and not only in one phase of a test. A
+    /// transaction counts as two.
     pub fn is_chosen(&self, all: &Tally) -> bool {
         let (functions, clients) = (&self.having.of_functions, &self.having.of_clients);
         let mixed = functions
@@ -80,6 +81,7 @@ impl Omissions {
                 .get(client)
                 .is_some_and(|last| last.number == own.number)
         });
-        mixed.count() >= 2 && (self.has_gap || is_kept)
+        let weights = mixed.map(|(f, _)| if *f == FxBuildHasher.hash_one("txn") { 2 } else { 1 });
+        weights.sum::<usize>() >= 2 && (self.has_gap || is_kept)
     }
 }
