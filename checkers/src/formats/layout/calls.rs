@@ -38,21 +38,21 @@ impl Call {
     }
 }
 
-/// Which of the calls without a key are for an object of their own, as for a default tenant.
+/// When a call without a key is for an object of its own, as that of a default tenant is.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) enum DefaultKey {
     #[default]
-    OfNone,
-    OfUnsuccessful,
-    OfAll,
+    Never,
+    WithoutSuccess,
+    Always,
 }
 
 impl DefaultKey {
     pub fn of(self, call: &Call) -> Option<Value> {
         let applies = match self {
-            DefaultKey::OfNone => false,
-            DefaultKey::OfUnsuccessful => matches!(call.outcome, Meaning::Info | Meaning::Fail),
-            DefaultKey::OfAll => true,
+            DefaultKey::Never => false,
+            DefaultKey::WithoutSuccess => matches!(call.outcome, Meaning::Info | Meaning::Fail),
+            DefaultKey::Always => true,
         };
         applies.then(|| Value::str(""))
     }

@@ -96,11 +96,11 @@ pub(super) fn default_key((table, roles): (&Table, &Roles), calls: &Calls) -> De
     let shows_default =
         |call: &Call| call.outcome == Meaning::Ok && keyed.contains(&call.f) && !has_key(&call);
     if keyed.is_empty() || (parts.iter()).any(|at| Role::Key.fits(&table.columns[*at].name)) {
-        DefaultKey::OfNone
+        DefaultKey::Never
     } else if calls.all.iter().any(shows_default) {
-        DefaultKey::OfAll
+        DefaultKey::Always
     } else {
-        DefaultKey::OfUnsuccessful
+        DefaultKey::WithoutSuccess
     }
 }
 

@@ -78,13 +78,9 @@ pub(super) fn records<'v>(
         let mut times = [Role::Time, Role::Start, Role::End].into_iter();
         let named = client.and_then(|at| lexicon::process(table.cell(row, at)?));
         let key = result.as_ref().and_then(|_| data.key(call).ok()?);
-        let is_in_result = f == "txn" || data.usage(call) == Usage::Reads;
-        let shown =
-            result.map(
-                |result| {
-                    if is_in_result { result } else { data.argument(call).unwrap_or_default() }
-                },
-            );
+        let sends_data = f != "txn" && data.usage(call) != Usage::Reads;
+        let sent =
+            (result.is_some() && sends_data).then(|| data.argument(call).unwrap_or_default());
         let event = Event {
             client: named.unwrap_or(if calls.lack_clients { row as i64 } else { call.client }),
             f,
@@ -93,7 +89,7 @@ pub(super) fn records<'v>(
             time: times.find_map(|role| clock.exact((table, roles), row, role)),
             holds_keys: argument.is_some_and(|argument| unused::holds_keys(f, argument)),
             key: key.as_ref(),
-            data: shown.as_ref(),
+            data: sent.as_ref().or(result.as_ref()),
         };
         let values = values.iter().map(|(number, value)| (*number, &**value));
         unused.see(event, &Vec::from_iter(values));

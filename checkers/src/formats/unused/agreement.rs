@@ -25,7 +25,8 @@ pub(super) struct Agreement {
     without_field: usize,
     /// The same, among the calls with their value of the field.
     with_field: usize,
-    has_data: bool,
+    /// Whether any read has returned data.
+    pub has_data: bool,
     /// How many updates, and how many reads, have each value of the field.
     uses: FxHashMap<u64, [usize; 2]>,
 }
@@ -88,11 +89,5 @@ impl Agreement {
     /// Whether clearly fewer reads agree with the field than without it.
     pub fn contradicts_key(&self) -> bool {
         self.with_field + CHANCE_MAX < self.without_field
-    }
-
-    /// Whether no fewer reads agree with the field than without it. `None` if no read has data.
-    pub fn allows_key(&self) -> Option<bool> {
-        self.has_data
-            .then_some(self.with_field >= self.without_field)
     }
 }

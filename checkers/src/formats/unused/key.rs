@@ -278,17 +278,15 @@ impl Requests {
 
     /// The results of reads follow a key, but no latency and no ID.
     fn may_excuse_as_answer(&self, file: &Unused) -> bool {
-        let Some(do_reads_agree) = self.agreement.allows_key() else {
-            return self.is_spelled_as_key() || self.has_only_words();
-        };
-        if self.is_spelled_as_key() {
-            return self.repeats > 0 && !self.agreement.contradicts_key();
+        if !self.agreement.has_data {
+            let is_in_invocations = (1..self.count).contains(&self.answered);
+            return self.is_spelled_as_key() || self.has_only_words() || is_in_invocations;
         }
-        do_reads_agree
-            && self.repeats_across > 0
-            && !self.has_other_meaning_in_answers
-            && !self.duration.fits()
-            && !(self.successes == file.successes && self.agreement.follows_key())
+        let follows_key = self.successes == file.successes && self.agreement.follows_key();
+        let is_shared = self.repeats_across > 0
+            && !(self.has_other_meaning_in_answers || self.duration.fits() || follows_key);
+        (is_shared || self.is_spelled_as_key() && self.repeats > 0)
+            && !self.agreement.contradicts_key()
     }
 
     /// Answers have measurements, flags and IDs, and words that follow from the function.
@@ -361,7 +359,8 @@ impl Requests {
                 && (!has_key
                     || are_words
                     || has_shared_words
-                    || self.is_spelled_as_key() && self.repeats_across > 0)
+                    || self.is_tenant()
+                    || !self.has_other_than_keys && self.repeats_across > 0)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
