@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{calls, check, expect};
+use super::{calls, check, events, expect};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Object {
@@ -104,6 +104,16 @@ fn numbers_in_completions_accuse_nobody_and_withhold_no_valid() {
         expect(&[], &file(true), 2, &option(object, "slot"));
         expect(&[], &file(false), 0, "valid");
     }
+}
+
+#[test]
+fn a_zero_that_was_written_is_data() {
+    let text = events(&[
+        (0, "write", "0", r#"0,"slot":1"#),
+        (0, "write", "2", r#"2,"slot":2"#),
+        (1, "read", "null", r#"0,"slot":1"#),
+    ]);
+    expect(&[], &text, 2, "valid with --map 'key=slot'");
 }
 
 #[test]

@@ -27,6 +27,7 @@ pub(super) struct Agreement {
     with_field: usize,
     /// Whether any read has returned data.
     pub has_data: bool,
+    has_written_zero: bool,
     /// How many updates, and how many reads, have each value of the field.
     uses: FxHashMap<u64, [usize; 2]>,
 }
@@ -65,7 +66,8 @@ impl Agreement {
         let newest = data.as_items().and_then(<[Value]>::last).unwrap_or(data);
         let reads = Usage::of(f) == Some(Usage::Reads);
         self.uses.entry(field).or_default()[usize::from(reads)] += 1;
-        let shows_data = reads && !is_zero(data);
+        self.has_written_zero |= !reads && *newest == Value::Int(0);
+        let shows_data = reads && (!is_zero(data) || self.has_written_zero && !data.is_nil());
         let (key, newest) = (digest(key), digest(newest));
         let [without_field, with_field] = [None, Some(field)]
             .map(|field| self.last.insert((key, field), newest) == Some(newest) && shows_data);
