@@ -394,6 +394,23 @@ fn a_tenant_joins_the_keys_of_jepsens_pairs() {
 }
 
 #[test]
+fn a_tenant_in_a_path_counts_although_no_call_repeats() {
+    let mut text = String::new();
+    for (f, key, tenant, value) in [
+        ("write", 1, "acme", "1"),
+        ("write", 2, "globex", "2"),
+        ("read", 2, "globex", "2"),
+        ("read", 1, "globex", "nil"),
+    ] {
+        let fields = format!(r#":process 0, :f :{f}, :url "/{tenant}/{key}", :value [{key}"#);
+        let argument = if f == "write" { value } else { "nil" };
+        text += &format!("{{:type :invoke, {fields} {argument}]}}\n");
+        text += &format!("{{:type :ok, {fields} {value}]}}\n");
+    }
+    expect(&[], &text, 2, "key=url");
+}
+
+#[test]
 fn keys_that_never_repeat_accuse_nobody() {
     let text = calls(&[
         r#""op":"put","url":"/kv/a","value":1"#,

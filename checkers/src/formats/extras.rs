@@ -159,7 +159,7 @@ impl Extras {
         let unclear = self
             .routes
             .iter()
-            .filter(|(_, routes)| routes.needs_whole_file);
+            .filter(|(_, routes)| routes.needs_whole_file());
         unclear.map(|(number, _)| &*self.paths[*number])
     }
 

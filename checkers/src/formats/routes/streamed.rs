@@ -14,6 +14,8 @@ use crate::history::{Op, OpType, Value};
 
 /// The most pairs of a function and a key whose routes are remembered.
 const CALLS_MAX: usize = 1 << 16;
+/// So many calls that repeat the path of their function and key show that it follows from these.
+const REPEATS_MIN: usize = 16;
 
 /// What the routes in one field have shown.
 #[derive(Debug, Default)]
@@ -22,7 +24,11 @@ pub(in crate::formats) struct Streamed {
     firsts: FxHashMap<u64, u64>,
     /// The functions whose invocations have them. A client adds any others to its completions.
     asking: FxHashSet<u64>,
-    pub needs_whole_file: bool,
+    /// The digest of each function's first path, without the key.
+    directories: FxHashMap<u64, u64>,
+    has_other_directories: bool,
+    repeats: usize,
+    has_other_routes: bool,
 }
 
 /// The parts of a route as unused fields.
@@ -33,6 +39,10 @@ pub(in crate::formats) struct Fields {
 }
 
 impl Streamed {
+    pub fn needs_whole_file(&self) -> bool {
+        self.has_other_routes || self.has_other_directories && self.repeats < REPEATS_MIN
+    }
+
     pub fn is_in_invocations(&self) -> bool {
         !self.asking.is_empty()
     }
@@ -55,9 +65,16 @@ impl Streamed {
         let call = FxBuildHasher.hash_one((function, &key));
         let digest = FxBuildHasher.hash_one((route.path, query));
         if let Some(first) = self.firsts.get(&call) {
-            self.needs_whole_file |= *first != digest;
+            self.has_other_routes |= *first != digest;
+            self.repeats += 1;
         } else if self.firsts.len() < CALLS_MAX {
             self.firsts.insert(call, digest);
+        }
+        if let Some(key) = key.as_deref().filter(|_| self.repeats < REPEATS_MIN) {
+            let rest = route.path.rsplit_once(key).unwrap_or((route.path, ""));
+            let directory = FxBuildHasher.hash_one(rest);
+            let first = self.directories.entry(function).or_insert(directory);
+            self.has_other_directories |= *first != directory;
         }
         let is_no_function = |text: &&str| Usage::of(text).is_none();
         let path = || {
