@@ -97,12 +97,88 @@ fn a_key_may_be_in_completions_alone_and_beside_any_other() {
 }
 
 #[test]
-fn numbers_in_completions_accuse_nobody_and_withhold_no_valid() {
+fn numbers_in_completions_accuse_nobody() {
     let field = ("slot", [json!(1), json!(2)]);
     for object in OBJECTS {
         let file = |are_apart| text(history(object, &field, are_apart), "slot", false);
         expect(&[], &file(true), 2, &option(object, "slot"));
+        // The store has one object here, and the numbers are as harmless as the IDs of its nodes.
         expect(&[], &file(false), 0, "valid");
+    }
+}
+
+#[test]
+fn a_harmless_field_does_not_hide_a_key() {
+    for harmless in ["", r#","zq":1"#, r#","srv":"n2""#, r#","revision":7"#] {
+        let [written, read] = [r#"[1,1],"tenant":"glob""#, r#"[1,null],"tenant":"acme""#];
+        let [written, read] = [written, read].map(|fields| format!("{fields}{harmless}"));
+        let other = format!(
+            r#"[2,null],"tenant":"glob"{}"#,
+            harmless.replace(['1', '2', '7'], "3")
+        );
+        let text = events(&[
+            (0, "write", "[1,1]", &written),
+            (1, "read", "[1,null]", &read),
+            (1, "read", "[2,null]", &other),
+            (0, "read", "[1,null]", &read),
+        ]);
+        expect(&[], &text, 2, "key=tenant");
+    }
+}
+
+#[test]
+fn a_result_may_repeat_the_pair_of_its_read() {
+    for (first, last, exit) in [("null", "1", 0), ("null", "null", 1), ("1", "1", 1)] {
+        let text = calls(&[
+            r#""op":"write","value":[2,1]"#,
+            &format!(r#""op":"read","value":[3,null],"result":[3,{first}]"#),
+            r#""op":"read","value":[4,null],"result":[4,null]"#,
+            &format!(r#""op":"read","value":[2,null],"result":[2,{last}]"#),
+        ]);
+        expect(&[], &text, exit, "linearizable register");
+    }
+}
+
+#[test]
+fn only_the_writes_of_pairs_may_have_a_tenant() {
+    let text = events(&[
+        (0, "write", r#"[2,1],"bucket":"red""#, "[2,1]"),
+        (0, "write", r#"[1,2],"bucket":"red""#, "[1,2]"),
+        (1, "read", "[2,null]", "[2,null]"),
+    ]);
+    expect(&[], &text, 2, "valid with --map 'key=bucket'");
+}
+
+#[test]
+fn a_register_of_the_default_tenant_has_no_key() {
+    let text = calls(&[
+        r#""op":"put","value":1,"tenant":"a""#,
+        r#""op":"put","value":2"#,
+        r#""op":"get","result":1"#,
+    ]);
+    let (exit, says) = check(&["--map", "key=tenant", "-"], &text);
+    assert!(exit == 1 && !says.contains(r#"key """#), "{says}");
+}
+
+#[test]
+fn a_read_without_a_key_may_be_of_all_objects() {
+    for name in ["tenant", "key"] {
+        for [own, all, too_few] in [["1", "3", "2"], ["[1]", "[1,2]", "[2]"]] {
+            let with = |value: &str, key: &str| format!(r#"{value},"{name}":"{key}""#);
+            let [one, two, asked, own] = [("1", "a"), ("2", "b"), ("null", "a"), (own, "a")]
+                .map(|(value, key)| with(value, key));
+            let adds = [(0, "add", &*one, &*one), (0, "add", &*two, &*two)];
+            let file = |reads: &[_]| events(&[&adds, reads].concat());
+            let (key, ignore) = (format!("key={name}"), format!("ignore={name}"));
+            let mixed = file(&[(1, "read", &asked, &own), (1, "read", "null", all)]);
+            expect(&[], &mixed, 2, name);
+            expect(&["--map", &key], &mixed, 2, "a read of all keys");
+            for (result, exit) in [(all, 0), (too_few, 1)] {
+                let text = file(&[(1, "read", "null", result)]);
+                expect(&["--map", &key], &text, 2, &ignore);
+                expect(&["--map", &ignore], &text, exit, "");
+            }
+        }
     }
 }
 

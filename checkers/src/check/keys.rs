@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::OpError;
+use crate::formats::lexicon::are_accumulating;
 use crate::{Op, OpType, Value};
 
 /// The key of an operation, or nil if there is only one object.
@@ -60,6 +61,22 @@ pub(crate) fn are_keyed<'o>(ops: impl IntoIterator<Item = &'o Op>) -> Option<boo
         *asks &= !brings;
     }
     (has_keys || asking.values().any(|asks| *asks)).then_some(true)
+}
+
+/// Whether only one event of each call has its key, or only some calls on a set or a counter do.
+pub(crate) fn are_left_out(ops: &[&Op]) -> bool {
+    let has_keys = |kind: OpType| {
+        let events = ops.iter().filter(move |op| op.kind == kind);
+        events.map(|op| op.key.is_some())
+    };
+    match (has_keys(OpType::Invoke).max(), has_keys(OpType::Ok).max()) {
+        (Some(true), Some(true)) => {
+            has_keys(OpType::Invoke).min() == Some(false)
+                && are_accumulating(ops.iter().map(|op| &*op.f))
+        }
+        (Some(asked), Some(answered)) => asked != answered,
+        _ => false,
+    }
 }
 
 /// Whether `f` is one of the names for compare-and-set.

@@ -227,7 +227,7 @@ impl Layout {
         outcomes::decide((&table, &mut roles), &mut calls, &clock, guesses)?;
         keys::require((&table, &roles), &calls)?;
         calls.default_key = keys::default_key((&table, &roles), &calls);
-        (guesses.doubts).extend(keys::doubt((&table, &roles), &calls));
+        (guesses.doubts).extend(keys::doubts((&table, &roles), &calls));
         guesses
             .rivals
             .extend(spans::rivals((&table, &mut roles), &calls));

@@ -50,6 +50,8 @@ pub struct Map {
     pub(super) failed_cas_informs: Option<bool>,
     /// Whether the caller checks the rivals. No entry sets this.
     pub(super) checks_rivals: bool,
+    /// Whether it only gives one more field a use in a file that was read. No entry sets this.
+    pub(super) is_rival: bool,
     /// Whether keys may exist before the first write. No entry sets this.
     pub(super) has_initial_value: bool,
 }
@@ -151,6 +153,7 @@ impl Map {
         self.ties = other.ties.or(self.ties);
         self.is_whole |= other.is_whole;
         self.checks_rivals |= other.checks_rivals;
+        self.is_rival |= other.is_rival;
         self.has_initial_value |= other.has_initial_value;
         self.failed_cas_informs = other.failed_cas_informs.or(self.failed_cas_informs);
     }
@@ -278,11 +281,6 @@ impl Map {
             fields: vec![(role, field.to_owned())],
             ..Map::default()
         }
-    }
-
-    /// Says that each value is `[key value]`.
-    pub(crate) fn of_pairs() -> Map {
-        Map::of_field(Role::Key, "value.0")
     }
 
     pub(crate) fn of_word(field: &str, word: &str, meaning: &str) -> Map {

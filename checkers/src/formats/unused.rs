@@ -9,9 +9,9 @@
 mod agreement;
 mod answer;
 mod clock;
-mod duration;
 mod effects;
 mod key;
+mod latency;
 mod omissions;
 
 use std::net::{IpAddr, SocketAddr};
@@ -24,10 +24,10 @@ pub(super) use answer::is_sentence;
 use answer::{Answers, Called, Functions};
 pub(crate) use answer::{CHANCE_MAX, is_words};
 use clock::Clock;
-pub(super) use duration::Duration;
 use effects::Effects;
 use key::Requests;
 pub(crate) use key::names_key;
+pub(super) use latency::Latency;
 use omissions::Tally;
 
 /// The most pairs of fields that are tried as the times of invocations and of completions.
@@ -386,7 +386,10 @@ impl Reading {
             Rival {
                 question: format!("whether `{path}` is {}{others}", reading.what),
                 this: Map::of_field(Role::Ignore, path),
-                other: reading.map,
+                other: Map {
+                    is_rival: true,
+                    ..reading.map
+                },
                 is_stricter: reading.is_stricter,
             }
         };

@@ -228,17 +228,12 @@ impl Survey {
     }
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
-    /// their transactions are objects, only one event of a call has its key, false may have been
+    /// their transactions are objects, some events lack their keys, false may have been
     /// left out of their answers, null may be a refusal, their results may be wrapped in objects,
     /// or their nodes are keys.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;
-        let has_keys = |kind| {
-            let events = calls.iter().filter(|op| op.kind == kind);
-            events.map(|op| op.key.is_some()).max()
-        };
-        let keys = has_keys(OpType::Invoke).zip(has_keys(OpType::Ok));
         self.lacks_arguments()
             || may_omit_false(&calls)
             || may_refuse_with_codes(&calls)
@@ -247,7 +242,7 @@ impl Survey {
                 .iter()
                 .any(|op| op.key.is_none() && op.node.as_deref().is_some_and(names_key))
             || calls.iter().any(|op| op.f == "txn" && has_objects(op))
-            || keys.is_some_and(|(asked, answered)| asked != answered)
+            || keys::are_left_out(&calls)
     }
 
     /// The map that takes `[key value]` apart, if the results in such pairs may be wrapped, or

@@ -38,7 +38,7 @@ impl Call {
     }
 }
 
-/// When a call without a key is for an object of its own, as that of a default tenant is.
+/// When a transaction without a key is for an object of its own, as that of a default tenant is.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) enum DefaultKey {
     #[default]

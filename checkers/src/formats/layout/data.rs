@@ -16,7 +16,7 @@ use crate::formats::lexicon::{self, Meaning, Role, Usage, is_zero};
 use crate::formats::map::{CREATED, Map, Rival, word_of};
 use crate::formats::routes::Route;
 use crate::formats::swaps;
-use crate::formats::unused::is_words;
+use crate::formats::unused::{is_words, reads_pair};
 use crate::history::Value;
 
 pub(super) struct Data<'a> {
@@ -248,6 +248,8 @@ impl Data<'_> {
         let path = &self.table.columns[column].path;
         match value.as_items() {
             _ if self.roles.are_standard => Ok(value.into_owned()),
+            // A read that finds nothing answers with the pair that it has sent.
+            _ if reads_pair("read", &value) => Ok(value.into_owned()),
             _ if is_zero(&value) || is_result => Ok(Value::Nil),
             Some([]) => Ok(Value::Nil),
             Some([_, Value::Nil] | [Value::List(_), ..]) => Ok(value.into_owned()),
@@ -293,6 +295,9 @@ impl Data<'_> {
         let is_shared = self.roles.are_events && !has_own_field
             || function.usage == Usage::Reads && !self.roles.value_is_argument();
         let mut result = self.field(row, Role::Result)?;
+        if habits.answers_pairs {
+            result = parts::without_key(result);
+        }
         if is_shared
             && (result.is_none() || self.roles.are_standard && function.usage == Usage::Reads)
             && !self.wraps_result(call, row)

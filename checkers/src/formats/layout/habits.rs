@@ -5,6 +5,7 @@ use std::cell::LazyCell;
 use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
+use super::keys;
 use super::roles::Roles;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Meaning, Role, is_more_than_flag, is_zero};
@@ -30,6 +31,8 @@ pub(super) struct Habits {
     /// Whether it is a write that answers with values of the store. The registry then finds out
     /// what they mean.
     pub answers_values: bool,
+    /// Whether its results are `[key value]` with the key of their call.
+    pub answers_pairs: bool,
     /// The flag that answers its calls.
     pub flag: Option<Col>,
     /// Whether it is a removal that says so if its key is absent. Any other success then found it.
@@ -103,7 +106,27 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
     for f in answering_values(table, roles, calls) {
         all[f as usize].answers_values = !roles.has(Role::Version);
     }
+    for f in answering_pairs(table, roles, calls) {
+        all[f as usize].answers_pairs = true;
+    }
     all
+}
+
+/// The functions whose results all are pairs that begin with a key of their call. One of them has
+/// to end with nil, which no set of two elements does.
+fn answering_pairs(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
+    let (mut with_nil, mut with_other) = (FxHashSet::default(), FxHashSet::default());
+    for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
+        let result = (call.answered()).and_then(|row| roles.cell(table, row, Role::Result));
+        let is_key = |key: &Value| keys::has_key(table, call, roles.all(Role::Key), key);
+        match result.map(Value::as_items) {
+            Some(Some([key, value])) if is_key(key) => {
+                with_nil.extend(value.is_nil().then_some(call.f));
+            }
+            _ => with_other.extend(result.map(|_| call.f)),
+        }
+    }
+    &with_nil - &with_other
 }
 
 /// The writing functions that answer with what another call wrote. 0 and 1 may be counts, unless

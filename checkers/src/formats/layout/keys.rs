@@ -1,4 +1,5 @@
-//! Finds where a call repeats its key, and the responses that have another one than their request.
+//! Finds the calls that lack or repeat their keys, and the responses that have another key than
+//! their request.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -9,7 +10,7 @@ use super::refusal::{Refusal, Settled};
 use super::roles::Roles;
 use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table, opened};
-use crate::formats::lexicon::{Meaning, Role, Usage, is_zero};
+use crate::formats::lexicon::{Meaning, Role, Usage, are_accumulating, is_zero};
 use crate::formats::map::{Map, word_of};
 use crate::history::{Op, OpType, Value};
 
@@ -87,11 +88,29 @@ pub(super) fn require((table, roles): (&Table, &Roles), calls: &Calls) -> Settle
     ))
 }
 
+fn is_keyed((table, roles): (&Table, &Roles), call: &Call) -> bool {
+    let mut parts = roles.all(Role::Key).iter();
+    parts.any(|at| cells(table, call, *at).next().is_some())
+}
+
+/// Whether the call is a transaction or a transfer, which has further keys in its value.
+fn spans_keys((table, roles): (&Table, &Roles), calls: &Calls, call: &Call) -> bool {
+    let mut values = (call.rows()).filter_map(|row| roles.cell(table, row, Role::Value));
+    ["txn", "transfer"].contains(&&*calls.functions.all[call.f as usize].name)
+        || values.any(|value| matches!(value.as_items(), Some([Value::List(_), ..])))
+}
+
+/// The checkers of transactions need a key in every call or in none. The others take the calls
+/// without one for an object of their own.
+///
 /// A field that is named like a key has no default, and a function that never has a key may be for
 /// all objects.
 pub(super) fn default_key((table, roles): (&Table, &Roles), calls: &Calls) -> DefaultKey {
+    if !(calls.all.iter()).any(|call| spans_keys((table, roles), calls, call)) {
+        return DefaultKey::Never;
+    }
     let parts = roles.all(Role::Key);
-    let has_key = |call: &&Call| (parts.iter()).any(|at| cells(table, call, *at).next().is_some());
+    let has_key = |call: &&Call| is_keyed((table, roles), call);
     let keyed = FxHashSet::from_iter(calls.all.iter().filter(has_key).map(|call| call.f));
     let shows_default =
         |call: &Call| call.outcome == Meaning::Ok && keyed.contains(&call.f) && !has_key(&call);
@@ -122,9 +141,48 @@ fn is_open_update((table, roles): (&Table, &Roles), calls: &Calls, call: &Call) 
     end.kind != OpType::Fail
 }
 
+/// The reasons to withhold a violation because some calls lack their keys.
+pub(super) fn doubts(fields: (&Table, &Roles), calls: &Calls) -> impl Iterator<Item = Doubt> {
+    let reasons = [doubt_updates(fields, calls), doubt_reads(fields, calls)];
+    reasons.into_iter().flatten().map(|reason| Doubt {
+        reason,
+        is_of_valid_too: false,
+    })
+}
+
+/// A read of a set or a counter may be of all objects, if it lacks the key that every update has.
+fn doubt_reads((table, roles): (&Table, &Roles), calls: &Calls) -> Option<String> {
+    let (path, functions) = (
+        &table.columns[roles.one(Role::Key)?].path,
+        &calls.functions.all,
+    );
+    if !are_accumulating(functions.iter().map(|function| &*function.name)) {
+        return None;
+    }
+    let successes = calls.all.iter().filter(|call| call.outcome == Meaning::Ok);
+    let (reads, updates): (Vec<&Call>, Vec<&Call>) =
+        successes.partition(|call| functions[call.f as usize].usage == Usage::Reads);
+    let has_key = |call: &&Call| is_keyed((table, roles), call);
+    let has_data = |call: &&Call| {
+        let cell = |role| roles.cell(table, call.answered()?, role);
+        let mut results = [Role::Result, Role::Value].into_iter().filter_map(cell);
+        results.any(|result| !is_zero(result) && result.as_items() != Some(&[]))
+    };
+    // If all reads are of all objects, the first reading of the file has judged them.
+    let is_judged = table.map.is_rival && !reads.iter().any(has_key);
+    let may_read_all = reads.iter().any(|read| !has_key(read) && has_data(read));
+    (may_read_all && !is_judged && updates.iter().map(has_key).min() == Some(true)).then(|| {
+        format!(
+            "every update has `{path}` and a read has not, so it may be a read of all keys. Log \
+             one read for each key, or pass {} if no read has a key",
+            Map::of_field(Role::Ignore, path).option()
+        )
+    })
+}
+
 /// An update with an unknown outcome may have changed any object, if it lacks a part of its key
 /// that every success has, or that no request is known to have.
-pub(super) fn doubt((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Doubt> {
+fn doubt_updates((table, roles): (&Table, &Roles), calls: &Calls) -> Option<String> {
     let parts = roles.all(Role::Key);
     let has = |call: &Call, at: Col| call.rows().any(|row| table.whole(row, at).is_some());
     let open = (calls.all.iter()).filter(|call| is_open_update((table, roles), calls, call));
@@ -148,17 +206,14 @@ pub(super) fn doubt((table, roles): (&Table, &Roles), calls: &Calls) -> Option<D
     let mut own = (parts.iter().copied()).filter(|at| !roles.repeated_keys.contains(at));
     let at = own.find(|at| !open.is_empty() && is_missed(*at) && is_from_responses(*at))?;
     let path = &table.columns[at].path;
-    Some(Doubt {
-        reason: format!(
-            "an update with an unknown outcome has no `{path}`, so it may have changed any key. \
-             Log `{path}` with each request, or pass --map 'error:*WORDS*=fail' if such an update \
-             had no effect"
-        ),
-        is_of_valid_too: false,
-    })
+    Some(format!(
+        "an update with an unknown outcome has no `{path}`, so it may have changed any key. Log \
+         `{path}` with each request, or pass --map 'error:*WORDS*=fail' if such an update had no \
+         effect"
+    ))
 }
 
-fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
+pub(super) fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
     fields
         .iter()
         .any(|at| cells(table, call, *at).any(|own| names(own, key)))

@@ -1,5 +1,6 @@
 //! Accounts for the fields of a table that have no role. Each is harmless, or is used in a rival
-//! reading. If the calls need it, or nothing tells what it is, the file is refused.
+//! reading. If the calls need it, or nothing tells what it is, the file is refused. A rival reading
+//! is not refused for that, since the first verdict would then stand unchecked.
 
 use rustc_hash::FxHashSet;
 
@@ -124,10 +125,10 @@ pub(super) fn settle(
             || is_of_errors && readings.is_empty()
             || may_go_on && is_told_by_values(table, at, is_everywhere, &readings);
         let is_result = may_hold_data && (gaps.result || holds_written_values(data, calls, at));
-        if could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
-            || is_result
-            || !is_harmless && (is_needed || !is_covered)
-        {
+        let is_unclear = is_result
+            || could_be_result && (spread.answers_to_reads == spread.rows || !is_harmless)
+            || !is_harmless && (is_needed || !is_covered);
+        if is_unclear && !table.map.is_rival {
             return Err(refusal((data, calls), (at, spread), &keys, &readings));
         }
         rivals.extend(may_hold_data.then(|| as_role(&column.path, Role::Result, "the result")));
@@ -225,9 +226,9 @@ fn is_duration((table, roles): (&Table, &Roles), calls: &Calls, clock: &Clock, a
         let span = clock.span((table, roles), call.answered()?).ok()?;
         Some(span.end? - span.start)
     };
-    let mut duration = unused::Duration::default();
+    let mut latency = unused::Latency::default();
     let mut lengths = (calls.all.iter()).filter_map(|call| call.answered().zip(length(call)));
-    lengths.all(|(row, length)| duration.see(length, table.cell(row, at))) && duration.fits()
+    lengths.all(|(row, length)| latency.see(length, table.cell(row, at))) && latency.fits()
 }
 
 /// Whether only compare-and-sets have the field, and their value is no pair of old and new.

@@ -88,6 +88,13 @@ pub(super) fn unwrapping(role: Role, part: &Part, parts: &[Part]) -> Map {
 
 type Field<'a> = Option<(Col, Cow<'a, Value>)>;
 
+/// The value in `[key value]`, unless it is nil.
+pub(super) fn without_key(pair: Field) -> Field {
+    let (column, pair) = pair?;
+    let value = pair.as_items()?.last().filter(|value| !value.is_nil())?;
+    Some((column, Cow::Owned(value.clone())))
+}
+
 /// The value of a completion, or else its result. A result takes the place of nil in `[key nil]`.
 pub(super) fn joined<'a>(value: Field<'a>, result: Field<'a>) -> Field<'a> {
     let key = match value.as_ref().and_then(|(_, pair)| pair.as_items()) {

@@ -6,7 +6,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::agreement::Agreement;
 use super::omissions::{Omissions, Request};
-use super::{Duration, End, Event, Unused, is_sentence, is_words, names_node, names_version};
+use super::{End, Event, Latency, Unused, is_sentence, is_words, names_node, names_version};
 use crate::formats::lexicon::{self, Role};
 use crate::history::Value;
 
@@ -53,7 +53,7 @@ pub(super) struct Requests {
     /// Whether a completion had a value that its name explains.
     has_remarks: bool,
     agreement: Agreement,
-    duration: Duration,
+    latency: Latency,
     omissions: Omissions,
     /// Each value, with the first client and the first function that had it.
     values: FxHashMap<u64, (i64, u64)>,
@@ -177,7 +177,7 @@ impl Requests {
             }
             self.answered += 1;
             if let Some((start, end)) = request.time.zip(event.time) {
-                self.duration.see(end - start, Some(value));
+                self.latency.see(end - start, Some(value));
             }
         }
         self.see_call((event, request), value, digest, flag.is_some());
@@ -284,7 +284,7 @@ impl Requests {
         }
         let follows_key = self.successes == file.successes && self.agreement.follows_key();
         let is_shared = self.repeats_across > 0
-            && !(self.has_other_meaning_in_answers || self.duration.fits() || follows_key);
+            && !(self.has_other_meaning_in_answers || self.latency.fits() || follows_key);
         (is_shared || self.is_spelled_as_key() && self.repeats > 0)
             && !self.agreement.contradicts_key()
     }

@@ -12,15 +12,15 @@ const LENGTHS_MAX: usize = 4096;
 
 /// The units that fit all calls so far.
 #[derive(Debug)]
-pub(in crate::formats) struct Duration {
+pub(in crate::formats) struct Latency {
     units: Vec<i128>,
     longest: i128,
     by_length: FxHashMap<i128, i128>,
 }
 
-impl Default for Duration {
-    fn default() -> Duration {
-        Duration {
+impl Default for Latency {
+    fn default() -> Latency {
+        Latency {
             units: POWERS.map(|power| 10_i128.pow(power)).into(),
             longest: 0,
             by_length: FxHashMap::default(),
@@ -28,7 +28,7 @@ impl Default for Duration {
     }
 }
 
-impl Duration {
+impl Latency {
     /// Notes a call of this length, with the field's value. Returns whether some unit still fits.
     pub fn see(&mut self, length: i128, value: Option<&Value>) -> bool {
         let said = value.filter(|_| !self.units.is_empty());
