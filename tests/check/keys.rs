@@ -137,6 +137,14 @@ fn a_result_may_repeat_the_pair_of_its_read() {
         ]);
         expect(&[], &text, exit, "linearizable register");
     }
+    for (added, model) in [(3, "register"), (2, "set")] {
+        let text = calls(&[
+            &format!(r#""op":"write","value":[2,{added}]"#),
+            r#""op":"write","value":[2,1]"#,
+            r#""op":"read","value":[2,null],"result":[2,1]"#,
+        ]);
+        expect(&[], &text, 0, model);
+    }
 }
 
 #[test]

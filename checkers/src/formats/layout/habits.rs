@@ -112,21 +112,27 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
     all
 }
 
-/// The functions whose results all are pairs that begin with a key of their call. One of them has
-/// to end with nil, which no set of two elements does.
+/// The functions whose results all are pairs that begin with a key of their call, unless each could
+/// be a set of two elements.
 fn answering_pairs(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
-    let (mut with_nil, mut with_other) = (FxHashSet::default(), FxHashSet::default());
+    let is_key = |call, key: &Value| keys::has_key(table, call, roles.all(Role::Key), key);
+    let own_key = |call| {
+        let argument = roles.cell(table, Call::asked(call)?, Role::Value)?;
+        is_key(call, argument).then(|| argument.identity())
+    };
+    let stored_keys = LazyCell::new(|| FxHashSet::from_iter(calls.all.iter().filter_map(own_key)));
+    let (mut with_pairs, mut with_others) = (FxHashSet::default(), FxHashSet::default());
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let result = (call.answered()).and_then(|row| roles.cell(table, row, Role::Result));
-        let is_key = |key: &Value| keys::has_key(table, call, roles.all(Role::Key), key);
         match result.map(Value::as_items) {
-            Some(Some([key, value])) if is_key(key) => {
-                with_nil.extend(value.is_nil().then_some(call.f));
+            Some(Some([key, value])) if is_key(call, key) => {
+                let is_no_set = value.is_nil() || !stored_keys.contains(&key.identity());
+                with_pairs.extend(is_no_set.then_some(call.f));
             }
-            _ => with_other.extend(result.map(|_| call.f)),
+            _ => with_others.extend(result.map(|_| call.f)),
         }
     }
-    &with_nil - &with_other
+    &with_pairs - &with_others
 }
 
 /// The writing functions that answer with what another call wrote. 0 and 1 may be counts, unless
