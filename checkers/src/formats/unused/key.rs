@@ -1,14 +1,21 @@
 //! Tells whether an unused field could be the key of the calls.
 
+mod name;
+mod spelling;
+
 use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::agreement::Agreement;
 use super::omissions::{Omissions, Request};
-use super::{End, Event, Latency, Unused, is_sentence, is_words, names_node, names_version};
-use crate::formats::lexicon::{self, Role};
+use super::{End, Event, Latency, Unused};
+use crate::formats::lexicon;
 use crate::history::Value;
+use name::Name;
+pub(super) use name::is_scope;
+pub(crate) use spelling::names_key;
+use spelling::{Spelling, is_name, is_uuid};
 
 /// The most different values of one field that are remembered.
 const VALUES_MAX: usize = 4096;
@@ -31,21 +38,8 @@ const CALLS_FOR_FUNCTION_MIN: usize = 32;
 /// lacks the field.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// Whether a name that is usually incidental may name the object, as an array's index or a
-    /// shard's region does.
-    is_place: bool,
-    /// The same for a flag such as `is_meta`.
-    is_kind: bool,
-    /// Whether its name begins with `is` or `has`, so that 1 and 0 are flags too.
-    names_flag: bool,
-    /// Whether its name is like `redirected`. Such a flag tells what has happened to a call.
-    is_participle: bool,
-    /// Whether its name says that it holds keys, as a tenant does.
-    is_scope: bool,
-    /// Whether its name says that it is something else than a key.
-    has_other_meaning: bool,
-    /// The same in a completion, which may also have a version.
-    has_other_meaning_in_answers: bool,
+    name: Name,
+    spelling: Spelling,
     count: usize,
     /// The successes that have the field, and the calls that have it only in their completions.
     successes: usize,
@@ -68,16 +62,10 @@ pub(super) struct Requests {
     kept: usize,
     /// Whether the field had a value that no key has.
     is_ruled_out: bool,
-    has_other_than_keys: bool,
     /// The value of each function, until it has had another too.
     of_functions: FxHashMap<u64, Option<u64>>,
     /// The number of functions with several values, up to 2.
     varied_functions: usize,
-    has_other_than_nodes: bool,
-    has_other_than_words: bool,
-    has_other_than_uuids: bool,
-    has_empty_text: bool,
-    has_sentences: bool,
     /// Whether two clients had the same text, which is then no request's ID.
     has_shared_text: bool,
 }
@@ -88,70 +76,29 @@ fn digest(value: &Value) -> Option<u64> {
     text.or_else(number)
 }
 
-/// Whether a value is a text that begins with a letter, unlike a measurement.
-fn is_name(value: &Value) -> bool {
-    value
-        .as_name()
-        .is_some_and(|text| text.starts_with(char::is_alphabetic))
-}
-
-fn is_uuid(value: &Value) -> bool {
-    let groups = value.as_name().unwrap_or_default().split('-');
-    groups.map(str::len).eq([8, 4, 4, 4, 12])
-}
-
-/// Whether a value is like `/cfg/a`, `k1` or `key-2`.
-pub(crate) fn names_key(text: &str) -> bool {
-    let word = text.trim_end_matches(|c: char| c.is_ascii_digit() || "-_:".contains(c));
-    let is_of_node = |part: &str| part.ends_with(".sock") || names_node(&Value::str(part));
-    word.len() < text.len() && Role::Key.fits(word)
-        || text.starts_with('/') && !text.split('/').any(is_of_node)
-}
-
-/// Whether a word names something that holds keys, or that is one.
-pub(super) fn is_scope(word: &str) -> bool {
-    const SCOPES: &str = "tenant namespace ns account acct user bucket table collection index db \
-                          database keyspace schema key pk";
-    SCOPES.split(' ').any(|scope| scope == word)
-}
-
 impl Requests {
     pub fn named(name: &str, is_incidental: bool) -> Requests {
-        const PLACES: &str = "index idx i addr address line region zone";
-        let names_place = |word: &str| PLACES.split(' ').any(|place| place == word);
-        let is_place = names_place(&lexicon::plain(name));
-        let words = lexicon::words(name);
-        let names_flag =
-            matches!(words.as_slice(), [first, _, ..] if first == "is" || first == "has");
-        let noun = words
-            .iter()
-            .rfind(|word| !["id", "name"].contains(&word.as_str()));
         Requests {
-            is_place,
-            is_kind: (words.last()).is_some_and(|last| last == "meta" || names_place(last)),
-            names_flag,
-            is_participle: !names_flag && words.last().is_some_and(|last| last.ends_with("ed")),
-            is_scope: noun.is_some_and(|noun| is_scope(noun)),
-            has_other_meaning: is_incidental && !is_place,
-            has_other_meaning_in_answers: is_incidental || names_version(name),
+            name: Name::of(name, is_incidental),
             ..Requests::default()
         }
     }
 
     /// Returns whether the event is a completion that repeats the value of its invocation.
     pub fn see(&mut self, event: Event, request: Request, value: &Value) -> bool {
-        if self.has_other_meaning {
+        if self.name.has_other_meaning {
             let may_be_key = is_name(value)
                 || matches!(value, Value::Int(_) | Value::Bool(_))
                 || value.as_name().is_some_and(names_key);
             // Measurements and the IDs of requests have many values, with few repetitions.
-            let is_spread = self.values.len() > NAMED_VALUES_MAX && self.has_other_than_keys;
+            let is_spread =
+                self.values.len() > NAMED_VALUES_MAX && self.spelling.has_other_than_keys;
             self.is_ruled_out |= !may_be_key || is_spread;
             if self.is_ruled_out {
                 return false;
             }
         }
-        let may_be_flag = self.names_flag || matches!(value, Value::Bool(_));
+        let may_be_flag = self.name.names_flag || matches!(value, Value::Bool(_));
         let flag = may_be_flag.then(|| lexicon::truth(value)).flatten();
         let digest = digest(value).or(flag.map(u64::from));
         self.is_ruled_out |= digest.is_none();
@@ -166,11 +113,11 @@ impl Requests {
             let last = self.last.get(&event.client);
             if let Some((_, asked)) = last.filter(|(number, _)| *number == request.number) {
                 self.is_ruled_out |= digest != 0 && *asked != digest;
-                return *asked == digest && !self.has_other_meaning;
+                return *asked == digest && !self.name.has_other_meaning;
             }
             self.has_remarks = self.has_remarks
-                || self.has_other_meaning_in_answers
-                    && !self.is_tenant()
+                || self.name.has_other_meaning_in_answers
+                    && !self.name.is_tenant()
                     && !value.as_name().is_some_and(names_key);
             if !is_success || self.has_remarks {
                 return false;
@@ -206,16 +153,7 @@ impl Requests {
             self.has_shared_text |= *client != event.client && (is_name(value) || is_uuid(value));
         } else if self.values.len() < VALUES_MAX {
             self.values.insert(digest, (event.client, function));
-            self.has_sentences |= is_sentence(value);
-            if value.as_name() == Some("") {
-                self.has_empty_text = true;
-            } else {
-                self.has_other_than_keys =
-                    self.has_other_than_keys || !value.as_name().is_some_and(names_key);
-                self.has_other_than_uuids |= !is_uuid(value);
-                self.has_other_than_words |= !is_words(value) && !is_flag;
-                self.has_other_than_nodes = self.has_other_than_nodes || !names_node(value);
-            }
+            self.spelling.see(value, is_flag);
         }
         if let Some((_, before)) = self.last.insert(event.client, (request.number, digest)) {
             self.changes += usize::from(before != digest);
@@ -226,14 +164,14 @@ impl Requests {
     /// Whether each client passes through its words once, as through the phases of a test.
     fn has_phases(&self) -> bool {
         let changes_max = self.last.len() * self.values.len().saturating_sub(1);
-        !self.has_other_than_words
+        !self.spelling.has_other_than_words
             && (1..=changes_max).contains(&self.changes)
             && self.kept >= PHASE_CALLS_MIN * self.changes
     }
 
     /// Whether each function has a word of its own.
     fn has_settings(&self) -> bool {
-        !self.has_other_than_words
+        !self.spelling.has_other_than_words
             && self.varied_functions == 0
             && self.count >= CALLS_FOR_FUNCTION_MIN
     }
@@ -241,11 +179,11 @@ impl Requests {
     /// Whether the reading as a key is worth a check of a violation (false), and of `valid` (true).
     pub fn as_key(&self, file: &Unused, has_key: bool) -> impl Iterator<Item = bool> {
         let (by_values, by_presence) = (self.by_values(file, has_key), self.by_presence(file));
-        let may_be_key = !self.is_ruled_out && self.has_other_than_nodes;
+        let may_be_key = !self.is_ruled_out && self.spelling.has_other_than_nodes;
         let is_answer = self.answered > 0 || self.is_only_in_successes(file);
         let may_excuse = !is_answer || self.may_excuse_as_answer(file);
-        let may_accuse =
-            !(self.has_flags && self.is_participle) && (!is_answer || self.may_accuse_as_answer());
+        let may_accuse = !(self.has_flags && self.name.is_participle)
+            && (!is_answer || self.may_accuse_as_answer());
         let directions = [
             (may_excuse && (by_values[0] || by_presence[0])).then_some(false),
             (may_accuse && (by_values[1] || by_presence[1])).then_some(true),
@@ -258,22 +196,18 @@ impl Requests {
         self.successes == file.successes && self.count != file.calls
     }
 
-    fn is_tenant(&self) -> bool {
-        self.is_scope && !self.is_place && !self.is_kind
-    }
-
     /// Whether its name or its values are those of a tenant, a directory or a key.
     fn is_spelled_as_key(&self) -> bool {
-        self.is_tenant() || !self.has_other_than_keys
+        self.name.is_tenant() || !self.spelling.has_other_than_keys
     }
 
     fn has_only_words(&self) -> bool {
-        !self.has_other_than_words && !self.has_flags
+        !self.spelling.has_other_than_words && !self.has_flags
     }
 
     /// Those of sessions and requests belong to one client.
     fn has_shared_uuids(&self) -> bool {
-        !self.has_other_than_uuids && self.has_shared_text
+        !self.spelling.has_other_than_uuids && self.has_shared_text
     }
 
     /// The results of reads follow a key, but no latency and no ID.
@@ -284,7 +218,7 @@ impl Requests {
         }
         let follows_key = self.successes == file.successes && self.agreement.follows_key();
         let is_shared = self.repeats_across > 0
-            && !(self.has_other_meaning_in_answers || self.latency.fits() || follows_key);
+            && !(self.name.has_other_meaning_in_answers || self.latency.fits() || follows_key);
         (is_shared || self.is_spelled_as_key() && self.repeats > 0)
             && !self.agreement.contradicts_key()
     }
@@ -302,23 +236,24 @@ impl Requests {
     }
 
     fn is_named_otherwise(&self) -> bool {
-        self.has_other_meaning && !(self.has_flags && self.is_kind)
+        self.name.has_other_meaning && !(self.has_flags && self.name.is_kind)
     }
 
     /// Those two checks, if a request without the field is for another object than one with it.
     fn by_presence(&self, file: &Unused) -> [bool; 2] {
         let (omissions, all) = (&self.omissions, &file.requests);
-        let has_names = !self.has_other_than_words || !self.has_other_than_keys;
-        let repeats = omissions.given + usize::from(self.has_empty_text) > self.values.len();
+        let has_names = !self.spelling.has_other_than_words || !self.spelling.has_other_than_keys;
+        let repeats =
+            omissions.given + usize::from(self.spelling.has_empty_text) > self.values.len();
         let is_short = file.calls <= CHANCE_MAX;
         // A flag that is never set says the same as one that is left out.
         let is_unset = self.has_flags && self.values.keys().all(|digest| *digest == 0);
         let is_possible = omissions.is_optional(file.calls)
             && !self.is_only_in_successes(file)
-            && !self.has_sentences
+            && !self.spelling.has_sentences
             && !is_unset;
-        let may_excuse = repeats || is_short || has_names || self.is_scope;
-        let may_accuse = self.is_tenant() && (repeats || omissions.given == 1)
+        let may_excuse = repeats || is_short || has_names || self.name.is_scope;
+        let may_accuse = self.name.is_tenant() && (repeats || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);
         [may_excuse, may_accuse && self.may_join_keys(file)].map(|is_so| is_so && is_possible)
     }
@@ -336,9 +271,9 @@ impl Requests {
     fn by_values(&self, file: &Unused, has_key: bool) -> [bool; 2] {
         let calls = if self.is_only_in_successes(file) { self.count } else { file.calls };
         let has_any_key = has_key || file.has_keys_in_values;
-        let are_words = !self.has_other_than_words && !self.has_empty_text;
-        let are_keys = !self.has_other_than_keys
-            && !self.has_empty_text
+        let are_words = !self.spelling.has_other_than_words && !self.spelling.has_empty_text;
+        let are_keys = !self.spelling.has_other_than_keys
+            && !self.spelling.has_empty_text
             && (self.varied_functions > 0 || calls <= CHANCE_MAX);
         let has_shared_words = self.has_shared_text && are_words || self.has_shared_uuids();
         let is_unlikely = if self.has_flags {
@@ -346,7 +281,7 @@ impl Requests {
                 || self.count < calls
                 || self.varied_functions < 2 && calls > CHANCE_MAX
         } else {
-            self.has_other_meaning && !are_keys
+            self.name.has_other_meaning && !are_keys
         };
         let [may_excuse, may_accuse] = if is_unlikely {
             let is_switched =
@@ -359,20 +294,23 @@ impl Requests {
                 && (!has_key
                     || are_words
                     || has_shared_words
-                    || self.is_tenant()
-                    || !self.has_other_than_keys && self.repeats_across > 0)
+                    || self.name.is_tenant()
+                    || !self.spelling.has_other_than_keys && self.repeats_across > 0)
                 && (self.changes > 0 || self.kept <= CHANCE_MAX || has_shared_words);
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
                 && (are_used_as_keys
                     || are_keys && !has_any_key
-                    || (are_keys || self.is_scope) && are_shared)
-                && !self.has_sentences
+                    || (are_keys || self.name.is_scope) && are_shared)
+                && !self.spelling.has_sentences
                 && (are_keys || !(self.has_phases() || has_any_key && self.has_settings()))
-                && (are_keys || !self.is_place || self.has_flags || self.is_scope && are_words)
+                && (are_keys
+                    || !self.name.is_place
+                    || self.has_flags
+                    || self.name.is_scope && are_words)
                 && self.may_join_keys(file);
             [
-                self.repeats > 0 || are_keys || calls <= CHANCE_MAX && !self.is_place,
+                self.repeats > 0 || are_keys || calls <= CHANCE_MAX && !self.name.is_place,
                 may_accuse,
             ]
         };
