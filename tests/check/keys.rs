@@ -76,10 +76,11 @@ fn option(object: Object, name: &str) -> String {
 fn a_key_may_be_in_completions_alone_and_beside_any_other() {
     for field in [
         ("slot", [json!("k1"), json!("k2")]),
-        ("org", [json!("acme"), json!("globex")]),
+        ("realm", [json!("acme"), json!("globex")]),
         ("tenant", [json!(1), json!(2)]),
+        ("org", [json!("t1"), json!("t2")]),
         ("tenant", [json!("acme"), Value::Null]),
-        ("org", [json!("acme"), Value::Null]),
+        ("realm", [json!("acme"), Value::Null]),
     ] {
         for (object, is_asked) in OBJECTS
             .into_iter()
@@ -144,6 +145,51 @@ fn a_result_may_repeat_the_pair_of_its_read() {
             r#""op":"read","value":[2,null],"result":[2,1]"#,
         ]);
         expect(&[], &text, 0, model);
+    }
+}
+
+#[test]
+fn a_counter_may_answer_pairs() {
+    for (total, exit) in [(4, 0), (3, 1)] {
+        let text = calls(&[
+            r#""op":"incr","value":[2,2]"#,
+            r#""op":"incr","value":[2,2]"#,
+            &format!(r#""op":"read","value":[2,null],"result":[2,{total}]"#),
+        ]);
+        expect(&[], &text, exit, "counter");
+    }
+}
+
+#[test]
+fn a_tenant_that_is_like_a_path_is_no_route() {
+    for (found, verdict) in [("[2,null]", "valid"), ("[2,1]", "a violation")] {
+        let text = events(&[
+            (0, "write", r#"[2,1],"ns":"/b""#, "[2,1]"),
+            (1, "read", r#"[2,null],"ns":"/a""#, found),
+            (0, "write", r#"[1,3],"ns":"/b""#, "[1,3]"),
+            (1, "read", r#"[2,null],"ns":"/a""#, found),
+            (1, "read", r#"[1,null],"ns":"/b""#, "[1,3]"),
+        ]);
+        expect(&[], &text, 2, &format!("{verdict} with --map 'key=ns'"));
+    }
+    let text = events(&[
+        (0, "write", r#"[2,1],"ns":"/b""#, "[2,1]"),
+        (1, "read", r#"[2,null],"ns":"/a""#, "[2,null]"),
+    ]);
+    expect(&[], &text, 2, "valid with --map 'key=ns'");
+}
+
+#[test]
+fn an_id_that_only_requests_have_pairs_no_events() {
+    for (found, exit) in [(1, 0), (2, 1)] {
+        let text = [
+            json!({"event": "call", "client": 0, "op": "put", "value": 1, "request_id": "5e16"}),
+            json!({"event": "return", "client": 0}),
+            json!({"event": "call", "client": 1, "op": "get", "request_id": "23ed"}),
+            json!({"event": "return", "client": 1, "output": found}),
+        ];
+        let text = text.map(|event| format!("{event}\n")).concat();
+        expect(&[], &text, exit, "linearizable");
     }
 }
 
@@ -223,12 +269,12 @@ fn an_update_without_an_outcome_or_a_key_may_have_changed_any_object() {
 fn an_id_that_clients_share_in_their_requests_may_be_a_tenant() {
     let ids = [1, 2].map(|number| json!(format!("{number}f2b8c1e-9a4d-4e7b-8c21-0d5e6f7a8b9c")));
     for object in OBJECTS {
-        let events = history(object, &("org_id", ids.clone()), false);
+        let events = history(object, &("realm_id", ids.clone()), false);
         expect(
             &[],
-            &text(events, "org_id", true),
+            &text(events, "realm_id", true),
             2,
-            &option(object, "org_id"),
+            &option(object, "realm_id"),
         );
     }
 }

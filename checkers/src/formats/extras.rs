@@ -138,7 +138,9 @@ impl Extras {
         paths.number(&self.current, "", 0, &mut values);
         let mut routes = Vec::new();
         values.retain(|(number, value)| {
-            let Some(route) = value.as_name().and_then(Route::of) else {
+            let is_tenant = |route: &Route| route.is_bare && paths.unused.is_of_tenants(*number);
+            let route = value.as_name().and_then(Route::of);
+            let Some(route) = route.filter(|route| !is_tenant(route)) else {
                 return true;
             };
             let streamed = self.routes.entry(*number).or_default();

@@ -27,6 +27,7 @@ use clock::Clock;
 use effects::Effects;
 use key::Requests;
 pub(crate) use key::names_key;
+pub(super) use key::names_tenant;
 pub(super) use latency::Latency;
 use omissions::Tally;
 
@@ -167,6 +168,11 @@ impl Unused {
             clock: Clock::named(name),
         });
         self.fields.len() - 1
+    }
+
+    /// Whether the field is named like a tenant, a database or a table.
+    pub fn is_of_tenants(&self, number: usize) -> bool {
+        self.fields[number].requests.is_of_tenants()
     }
 
     /// Notes an invocation that came before the first field. This is faster than [`Unused::see`].

@@ -300,11 +300,14 @@ fn has_call_ids(table: &Table, roles: &Roles, types: &[Option<Meaning>]) -> bool
     let mut is_open: FxHashMap<String, bool> = FxHashMap::default();
     let is_client =
         |row| !NOT_CLIENTS.contains(&&*client_name(table, roles, row).unwrap_or_default());
-    types.iter().enumerate().all(|(row, kind)| {
+    let are_paired = types.iter().enumerate().all(|(row, kind)| {
         let Some(id) = call_id(table, roles, row) else {
             return !is_client(row) || roles.cell(table, row, Role::F).is_none();
         };
         let invokes = *kind == Some(Meaning::Invoke);
         is_open.insert(id, invokes) == (!invokes).then_some(true)
-    })
+    });
+    // An ID that only requests have pairs nothing.
+    let is_end = |kind: &Meaning| *kind != Meaning::Invoke;
+    are_paired && (is_open.values().any(|is_so| !is_so) || !types.iter().flatten().any(is_end))
 }

@@ -5,7 +5,6 @@ use std::cell::LazyCell;
 use rustc_hash::FxHashSet;
 
 use super::calls::{Call, Calls};
-use super::keys;
 use super::roles::Roles;
 use super::table::{Col, Table};
 use crate::formats::lexicon::{Meaning, Role, is_more_than_flag, is_zero};
@@ -115,18 +114,26 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
 /// The functions whose results all are pairs that begin with a key of their call, unless each could
 /// be a set of two elements.
 fn answering_pairs(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
-    let is_key = |call, key: &Value| keys::has_key(table, call, roles.all(Role::Key), key);
-    let own_key = |call| {
-        let argument = roles.cell(table, Call::asked(call)?, Role::Value)?;
-        is_key(call, argument).then(|| argument.identity())
+    let keys = |call: &Call| {
+        let cells = |row| (roles.all(Role::Key).iter()).filter_map(move |at| table.cell(row, *at));
+        call.rows().flat_map(cells)
     };
-    let stored_keys = LazyCell::new(|| FxHashSet::from_iter(calls.all.iter().filter_map(own_key)));
+    let stored = LazyCell::new(|| {
+        let mut stored = FxHashSet::default();
+        for call in &calls.all {
+            let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
+            let pair = |key: &Value| Some([key, argument?].map(Value::identity));
+            stored.extend(keys(call).filter_map(pair));
+        }
+        stored
+    });
     let (mut with_pairs, mut with_others) = (FxHashSet::default(), FxHashSet::default());
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
         let result = (call.answered()).and_then(|row| roles.cell(table, row, Role::Result));
         match result.map(Value::as_items) {
-            Some(Some([key, value])) if is_key(call, key) => {
-                let is_no_set = value.is_nil() || !stored_keys.contains(&key.identity());
+            Some(Some([key, value])) if keys(call).any(|own| own == key) => {
+                let is_stored = |element| stored.contains(&[key, element].map(Value::identity));
+                let is_no_set = !is_stored(key) || !is_stored(value);
                 with_pairs.extend(is_no_set.then_some(call.f));
             }
             _ => with_others.extend(result.map(|_| call.f)),

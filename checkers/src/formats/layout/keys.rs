@@ -208,12 +208,12 @@ fn doubt_updates((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Stri
     let path = &table.columns[at].path;
     Some(format!(
         "an update with an unknown outcome has no `{path}`, so it may have changed any key. Log \
-         `{path}` with each request, or pass --map 'error:*WORDS*=fail' if such an update had no \
-         effect"
+         `{path}` with each request, even if it is the default, or pass --map \
+         'error:*WORDS*=fail' if such an update had no effect"
     ))
 }
 
-pub(super) fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
+fn has_key(table: &Table, call: &Call, fields: &[Col], key: &Value) -> bool {
     fields
         .iter()
         .any(|at| cells(table, call, *at).any(|own| names(own, key)))

@@ -64,7 +64,9 @@ impl<'t> Field<'t> {
             requests.extend(request.filter(is_needed));
         }
         balances.into_values().find(|balance| *balance > 0)?;
-        let are_routes = routes::are_routes(&requests) || routes::keep_reads_apart(&requests);
+        let are_routes = routes::are_routes(&requests)
+            || routes::keep_reads_apart(&requests)
+                && !unused::names_tenant(&table.columns[at].name);
         Some(Field {
             at,
             are_keys: !are_routes,

@@ -19,7 +19,7 @@ pub(in crate::formats) struct Route<'r> {
     pub(super) path: &'r str,
     query: &'r str,
     /// Whether the text is only a path or a query, which may also be a key as it stands.
-    pub(super) is_bare: bool,
+    pub is_bare: bool,
 }
 
 impl<'r> Route<'r> {

@@ -14,6 +14,7 @@ use crate::formats::lexicon;
 use crate::history::Value;
 use name::Name;
 pub(super) use name::is_scope;
+pub(in crate::formats) use name::names_tenant;
 pub(crate) use spelling::names_key;
 use spelling::{Spelling, is_name, is_uuid};
 
@@ -82,6 +83,10 @@ impl Requests {
             name: Name::of(name, is_incidental),
             ..Requests::default()
         }
+    }
+
+    pub fn is_of_tenants(&self) -> bool {
+        self.name.is_tenant()
     }
 
     /// Returns whether the event is a completion that repeats the value of its invocation.

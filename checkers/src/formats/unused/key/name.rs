@@ -25,8 +25,14 @@ pub(super) struct Name {
 /// Whether a word names something that holds keys, or that is one.
 pub(in crate::formats::unused) fn is_scope(word: &str) -> bool {
     const SCOPES: &str = "tenant namespace ns account acct user bucket table collection index db \
-                          database keyspace schema key pk";
+                          database keyspace schema key pk org organization organisation \
+                          workspace project customer team";
     SCOPES.split(' ').any(|scope| scope == word)
+}
+
+/// Whether a field is named like a tenant, a database or a table.
+pub(in crate::formats) fn names_tenant(name: &str) -> bool {
+    Name::of(name, false).is_tenant()
 }
 
 impl Name {
