@@ -149,6 +149,51 @@ fn a_result_may_repeat_the_pair_of_its_read() {
 }
 
 #[test]
+fn a_value_that_begins_with_its_key_stays_whole() {
+    for (write, read) in [
+        (r#""key":1,"value":[1,5]"#, r#""key":1"#),
+        (r#""value":[1,[1,5]]"#, r#""value":[1,null]"#),
+    ] {
+        let text = calls(&[
+            &format!(r#""op":"put",{write}"#),
+            &format!(r#""op":"get",{read},"result":[1,5]"#),
+        ]);
+        expect(&[], &text, 0, "linearizable");
+    }
+}
+
+#[test]
+fn a_pair_without_a_value_is_no_set() {
+    let text = calls(&[
+        r#""op":"write","value":[1,1]"#,
+        r#""op":"read","value":[1,null],"result":[1,null]"#,
+    ]);
+    expect(&[], &text, 1, "Stale read");
+}
+
+#[test]
+fn a_tenant_need_not_repeat_in_a_short_history() {
+    let text = events(&[
+        (0, "write", r#"1,"bucket":"red""#, "1"),
+        (0, "write", "2", "2"),
+        (1, "read", r#"null,"bucket":"blue""#, "2"),
+    ]);
+    expect(&[], &text, 2, "a violation with --map 'key=bucket'");
+    let text = events(&[
+        (0, "write", "1", r#"1,"bucket":"red""#),
+        (0, "write", "2", "2"),
+        (0, "write", "3", r#"3,"bucket":"blue""#),
+        (1, "read", "null", "2"),
+    ]);
+    expect(&[], &text, 2, "--map 'key=bucket'");
+    let text = events(&[
+        (0, "write", r#"[1,5],"slot":"k2""#, "[1,5]"),
+        (1, "read", r#"[1,null],"slot":"k1""#, "[1,5]"),
+    ]);
+    expect(&[], &text, 2, "a violation with --map 'key=slot'");
+}
+
+#[test]
 fn a_counter_may_answer_pairs() {
     for (total, exit) in [(4, 0), (3, 1)] {
         let text = calls(&[

@@ -228,9 +228,9 @@ impl Survey {
     }
 
     /// Whether the events need the reader of layouts: their values are elsewhere, the steps of
-    /// their transactions are objects, some events lack their keys, false may have been
-    /// left out of their answers, null may be a refusal, their results may be wrapped in objects,
-    /// or their nodes are keys.
+    /// their transactions are objects, some events lack their keys, false may have been left out of
+    /// their answers, null may be a refusal, their results may be wrapped in objects, or their
+    /// nodes are keys.
     pub fn needs_layout(&self) -> bool {
         let has_objects = |op: &Op| matches!(op.value.as_items(), Some([Value::Map(_), ..]));
         let calls = Sample::of(&self.sample).ops;

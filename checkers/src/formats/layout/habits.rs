@@ -111,32 +111,32 @@ pub(super) fn of(table: &Table, roles: &Roles, calls: &Calls) -> Vec<Habits> {
     all
 }
 
-/// The functions whose results all are pairs that begin with a key of their call, unless each could
-/// be a set of two elements.
+/// The functions that answer each `[key argument]` with a pair for the same key, unless these could
+/// be what the store holds: values that are pairs, or sets of two elements.
 fn answering_pairs(table: &Table, roles: &Roles, calls: &Calls) -> FxHashSet<u32> {
-    let keys = |call: &Call| {
-        let cells = |row| (roles.all(Role::Key).iter()).filter_map(move |at| table.cell(row, *at));
-        call.rows().flat_map(cells)
+    let mut keys = roles.all(Role::Key).iter().copied();
+    let Some(first) = keys.find(|at| table.columns[*at].name == "0") else {
+        return FxHashSet::default();
     };
-    let stored = LazyCell::new(|| {
-        let mut stored = FxHashSet::default();
-        for call in &calls.all {
-            let argument = (call.asked()).and_then(|row| roles.cell(table, row, Role::Value));
-            let pair = |key: &Value| Some([key, argument?].map(Value::identity));
-            stored.extend(keys(call).filter_map(pair));
-        }
-        stored
-    });
+    let key_of = |call: &Call| table.cell(call.asked()?, first);
+    let pair_of = |call: &Call| {
+        let argument = roles.cell(table, call.asked()?, Role::Value);
+        Some([key_of(call)?, argument.filter(|value| !value.is_nil())?].map(Value::identity))
+    };
+    let stored = LazyCell::new(|| FxHashSet::from_iter(calls.all.iter().filter_map(pair_of)));
+    let is_stored = |key, value| stored.contains(&[key, value].map(Value::identity));
     let (mut with_pairs, mut with_others) = (FxHashSet::default(), FxHashSet::default());
     for call in calls.all.iter().filter(|call| call.outcome == Meaning::Ok) {
-        let result = (call.answered()).and_then(|row| roles.cell(table, row, Role::Result));
-        match result.map(Value::as_items) {
-            Some(Some([key, value])) if keys(call).any(|own| own == key) => {
-                let is_stored = |element| stored.contains(&[key, element].map(Value::identity));
-                let is_no_set = !is_stored(key) || !is_stored(value);
-                with_pairs.extend(is_no_set.then_some(call.f));
+        let Some(result) = (call.answered()).and_then(|row| roles.cell(table, row, Role::Result))
+        else {
+            continue;
+        };
+        match result.as_items() {
+            Some([key, value]) if key_of(call) == Some(key) && !is_stored(key, result) => {
+                let may_be_set = key != value && is_stored(key, key) && is_stored(key, value);
+                with_pairs.extend((!may_be_set).then_some(call.f));
             }
-            _ => with_others.extend(result.map(|_| call.f)),
+            _ => with_others.extend([call.f]),
         }
     }
     &with_pairs - &with_others

@@ -224,7 +224,7 @@ impl Requests {
         let follows_key = self.successes == file.successes && self.agreement.follows_key();
         let is_shared = self.repeats_across > 0
             && !(self.name.has_other_meaning_in_answers || self.latency.fits() || follows_key);
-        (is_shared || self.is_spelled_as_key() && self.repeats > 0)
+        (is_shared || self.name.is_tenant() || self.is_spelled_as_key() && self.repeats > 0)
             && !self.agreement.contradicts_key()
     }
 
@@ -258,7 +258,7 @@ impl Requests {
             && !self.spelling.has_sentences
             && !is_unset;
         let may_excuse = repeats || is_short || has_names || self.name.is_scope;
-        let may_accuse = self.name.is_tenant() && (repeats || omissions.given == 1)
+        let may_accuse = self.name.is_tenant() && (repeats || is_short || omissions.given == 1)
             || repeats && has_names && omissions.is_chosen(all);
         [may_excuse, may_accuse && self.may_join_keys(file)].map(|is_so| is_so && is_possible)
     }
@@ -305,7 +305,7 @@ impl Requests {
             let are_shared = self.repeats_across * REPEATS_ONE_IN >= calls;
             let may_accuse = self.count == calls
                 && (are_used_as_keys
-                    || are_keys && !has_any_key
+                    || are_keys && (!has_any_key || calls <= CHANCE_MAX)
                     || (are_keys || self.name.is_scope) && are_shared)
                 && !self.spelling.has_sentences
                 && (are_keys || !(self.has_phases() || has_any_key && self.has_settings()))
