@@ -340,6 +340,13 @@ fn a_timeout_need_not_be_of_the_default_tenant() {
         2,
         "may have changed any key",
     );
+    let text = calls(&[
+        r#""op":"put","key":"a","value":1,"status":"ok""#,
+        r#""op":"put","key":"a","value":2,"status":"timeout""#,
+        r#""op":"get","key":"a","result":2,"status":"ok","tenant":"acme""#,
+    ]);
+    let option = ["--map", "key=key,key=tenant"];
+    expect(&option, &text, 2, "may have changed any key");
 }
 
 #[test]

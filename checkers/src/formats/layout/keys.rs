@@ -12,6 +12,7 @@ use super::roles::uses::is_key_of_answer;
 use super::table::{Col, Table, opened};
 use crate::formats::lexicon::{Meaning, Role, Usage, are_accumulating, is_zero};
 use crate::formats::map::{Map, word_of};
+use crate::formats::unused::names_tenant;
 use crate::history::{Op, OpType, Value};
 
 fn cells<'a>(table: &'a Table, call: &'a Call, at: Col) -> impl Iterator<Item = &'a Value> {
@@ -190,9 +191,12 @@ fn doubt_updates((table, roles): (&Table, &Roles), calls: &Calls) -> Option<Stri
     let is_missed = |at: Col| {
         let having = calls.all.iter().filter(|call| has(call, at));
         let functions = FxHashSet::from_iter(having.map(|call| call.f));
-        // Each function may have a field of its own for the key.
-        let needs_part =
-            |call: &Call| functions.contains(&call.f) || !parts.iter().any(|at| has(call, *at));
+        let name = &table.columns[at].name;
+        let is_tenant = names_tenant(name) && !Role::Key.fits(name);
+        // Each function may have a field of its own for the key, but not for the tenant.
+        let needs_part = |call: &Call| {
+            is_tenant || functions.contains(&call.f) || !parts.iter().any(|at| has(call, *at))
+        };
         !functions.is_empty() && open.iter().any(|call| !has(call, at) && needs_part(call))
     };
     let is_from_responses = |at: Col| {
