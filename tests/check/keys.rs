@@ -168,7 +168,40 @@ fn a_pair_without_a_value_is_no_set() {
         r#""op":"write","value":[1,1]"#,
         r#""op":"read","value":[1,null],"result":[1,null]"#,
     ]);
-    expect(&[], &text, 1, "Stale read");
+    // The result could also be a value beside an error that is nil.
+    expect(&[], &text, 2, "Stale read");
+}
+
+#[test]
+fn a_value_that_equals_its_key_may_stand_beside_a_revision() {
+    for beside in ["11", "null"] {
+        let text = calls(&[
+            r#""op":"write","value":[1,1]"#,
+            &format!(r#""op":"read","value":[1,null],"result":[1,{beside}]"#),
+        ]);
+        expect(&[], &text, 2, "valid with --map 'result=result.0'");
+    }
+}
+
+#[test]
+fn a_number_beside_the_only_result_accuses_nobody() {
+    let text = calls(&[
+        r#""op":"put","key":1,"value":5"#,
+        r#""op":"get","key":1,"result":[5,11]"#,
+    ]);
+    expect(&[], &text, 2, "valid with --map 'result=result.0'");
+}
+
+#[test]
+fn an_empty_read_without_a_key_may_have_lost_everything() {
+    for (own, empty) in [("1", "0"), ("[1]", "[]")] {
+        let text = calls(&[
+            r#""op":"add","key":"a","value":1"#,
+            &format!(r#""op":"read","key":"a","result":{own}"#),
+            &format!(r#""op":"read","result":{empty}"#),
+        ]);
+        expect(&[], &text, 2, "a read of all keys");
+    }
 }
 
 #[test]

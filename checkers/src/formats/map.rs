@@ -50,7 +50,7 @@ pub struct Map {
     pub(super) failed_cas_informs: Option<bool>,
     /// Whether the caller checks the rivals. No entry sets this.
     pub(super) checks_rivals: bool,
-    /// Whether it only gives one more field a use in a file that was read. No entry sets this.
+    /// Whether this is another reading of a file that was accepted. No entry sets this.
     pub(super) is_rival: bool,
     /// Whether keys may exist before the first write. No entry sets this.
     pub(super) has_initial_value: bool,

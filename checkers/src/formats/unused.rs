@@ -392,10 +392,7 @@ impl Reading {
             Rival {
                 question: format!("whether `{path}` is {}{others}", reading.what),
                 this: Map::of_field(Role::Ignore, path),
-                other: Map {
-                    is_rival: true,
-                    ..reading.map
-                },
+                other: reading.map,
                 is_stricter: reading.is_stricter,
             }
         };

@@ -8,6 +8,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
 use faultbench_checkers::check::report::Validity;
+use faultbench_checkers::formats::Map;
 use faultbench_checkers::registry::{Alternative, Choice};
 
 use super::{Analysis, AnalysisError, Reading, Request, Source, finish, reading};
@@ -50,7 +51,8 @@ pub(super) fn find(
 ) -> Option<String> {
     let is_valid = analysis.report.validity == Validity::Valid;
     let check = |path: &Path| {
-        let first = analysis.reading.choices.clone();
+        let mut first = analysis.reading.choices.clone();
+        first.map.add(&Map::as_rival());
         let choices = path.iter().fold(first, |all, it| all.with(&it.other));
         let (reading, fed) = reading::settle(source, request, choices).ok()?;
         // A reading that only makes results impossible does not fit a valid file.

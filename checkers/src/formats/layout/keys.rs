@@ -142,13 +142,17 @@ fn is_open_update((table, roles): (&Table, &Roles), calls: &Calls, call: &Call) 
     end.kind != OpType::Fail
 }
 
-/// The reasons to withhold a violation because some calls lack their keys.
+/// The reasons to withhold a verdict because some calls lack their keys.
 pub(super) fn doubts(fields: (&Table, &Roles), calls: &Calls) -> impl Iterator<Item = Doubt> {
-    let reasons = [doubt_updates(fields, calls), doubt_reads(fields, calls)];
-    reasons.into_iter().flatten().map(|reason| Doubt {
+    let of_updates = doubt_updates(fields, calls).map(|reason| Doubt {
         reason,
         is_of_valid_too: false,
-    })
+    });
+    let of_reads = doubt_reads(fields, calls).map(|reason| Doubt {
+        reason,
+        is_of_valid_too: true,
+    });
+    of_updates.into_iter().chain(of_reads)
 }
 
 /// A read of a set or a counter may be of all objects, if it lacks the key that every update has.
@@ -164,18 +168,13 @@ fn doubt_reads((table, roles): (&Table, &Roles), calls: &Calls) -> Option<String
     let (reads, updates): (Vec<&Call>, Vec<&Call>) =
         successes.partition(|call| functions[call.f as usize].usage == Usage::Reads);
     let has_key = |call: &&Call| is_keyed((table, roles), call);
-    let has_data = |call: &&Call| {
-        let cell = |role| roles.cell(table, call.answered()?, role);
-        let mut results = [Role::Result, Role::Value].into_iter().filter_map(cell);
-        results.any(|result| !is_zero(result) && result.as_items() != Some(&[]))
-    };
     // If all reads are of all objects, the first reading of the file has judged them.
     let is_judged = table.map.is_rival && !reads.iter().any(has_key);
-    let may_read_all = reads.iter().any(|read| !has_key(read) && has_data(read));
+    let may_read_all = reads.iter().any(|read| !has_key(read));
     (may_read_all && !is_judged && updates.iter().map(has_key).min() == Some(true)).then(|| {
         format!(
-            "every update has `{path}` and a read has not, so it may be a read of all keys. Log \
-             one read for each key, or pass {} if no read has a key",
+            "every update has `{path}` but some read lacks it, so that may be a read of all keys. \
+             Log one read for each key, or pass {} if no read has a key",
             Map::of_field(Role::Ignore, path).option()
         )
     })

@@ -113,7 +113,6 @@ pub(super) fn rivals(data: &Data, calls: &Calls) -> Vec<Rival> {
                 .is_some_and(|answer| matches!(answer, Value::List(_)) && !has_flag_beside(answer));
             let is_drain = functions[call.f as usize].name == "drain";
             let found = match data.usage(call) {
-                Usage::Reads if data.habits[call.f as usize].answers_pairs => Vec::new(),
                 Usage::Reads if is_list && (may_collect || is_drain) => Vec::new(),
                 Usage::Reads if let Some(rival) = of_error(data, row, column, &written) => {
                     vec![rival]

@@ -22,6 +22,16 @@ pub struct Rival {
 }
 
 impl Map {
+    /// Says that the reading only checks the verdict of another one. An unclear field is then no
+    /// reason to refuse the file.
+    #[doc(hidden)]
+    pub fn as_rival() -> Map {
+        Map {
+            is_rival: true,
+            ..Map::default()
+        }
+    }
+
     /// The entries by which a field is a status, and only one of its words is no plain success.
     pub(in crate::formats) fn of_successes_but(path: &str, word: &str, meaning: &str) -> Map {
         let mut map = Map::of_field(Role::Status, path);

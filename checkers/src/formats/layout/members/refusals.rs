@@ -185,8 +185,13 @@ fn rival(data: &Data, members: &[(&Member, Groups)], refusing: &[&str]) -> Rival
     ];
     let flag = flags.into_iter().flatten().next();
     let flag = flag.filter(|_| role.is_none() && !lexicon::is_trouble(path));
-    let as_flag = |role| format!(" (it could also be {})", Map::of_field(role, path).option());
-    let third = flag.map(as_flag).unwrap_or_default();
+    let values = || members.iter().flat_map(|(member, _)| member.values());
+    let may_be_error = values().any(is_null)
+        && values().any(is_words)
+        && values().all(|value| is_null(value) || is_words(value));
+    let option = |role| format!(" (it could also be {})", Map::of_field(role, path).option());
+    let third = flag.or(may_be_error.then_some(Role::Error));
+    let third = third.map(option).unwrap_or_default();
     Rival {
         question: format!(
             "whether `{path}` says that an operation was refused{IF_NO_EFFECT}{third}"
