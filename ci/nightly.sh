@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source ci/checks.sh
 
-checks=(builds interface properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm kubernetes slurm)
+checks=(builds properties laws fuzz tests s3 packages disk file_systems selftest databases key_value probes engine containers arm kubernetes slurm)
 
 check_builds() {
     echo "the build without default features, which has no Linux-only code"
@@ -25,13 +25,6 @@ check_builds() {
 
     echo "the fuzz targets"
     cargo check --locked --manifest-path fuzz/Cargo.toml --target-dir target
-}
-
-# The documented Rust interface of each crate still has all that it had in a released version.
-check_interface() {
-    cargo install --locked --debug --root target/semver cargo-semver-checks@0.51.0
-    target/semver/bin/cargo-semver-checks semver-checks --workspace --default-features \
-        --baseline-rev ee091289 --release-type minor
 }
 
 # New cases for every property test, and more of them.

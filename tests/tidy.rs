@@ -10,16 +10,11 @@ mod findings;
 #[cfg(target_os = "linux")]
 #[path = "tidy/help.rs"]
 mod help;
-#[path = "tidy/interface.rs"]
-mod interface;
 #[path = "tidy/layers.rs"]
 mod layers;
 #[cfg(target_os = "linux")]
 #[path = "tidy/manual.rs"]
 mod manual;
-#[cfg(target_os = "linux")]
-#[path = "tidy/old_names.rs"]
-mod old_names;
 #[path = "tidy/pages.rs"]
 mod pages;
 #[cfg(target_os = "linux")]

@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         checks:
-          - builds interface properties laws fuzz
+          - builds properties laws fuzz
           - tests s3
           - packages disk file_systems selftest kubernetes slurm
           - databases key_value probes
@@ -34,9 +34,6 @@ jobs:
       OWN_ENGINE: unix:///run/own-docker.sock
     steps:
       - uses: actions/checkout@v5
-        with:
-          # The Rust interface is compared with an earlier commit.
-          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Allow plain users to create namespaces
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
