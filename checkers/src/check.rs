@@ -17,6 +17,7 @@ pub(crate) mod keys;
 pub mod name;
 pub(crate) mod per_key;
 pub(crate) mod queues;
+mod refusals;
 pub mod report;
 mod requests;
 pub mod shrink;
@@ -48,6 +49,7 @@ use contradictions::Rejected;
 use durability::Durability;
 pub(crate) use foresight::{Foresight, Reads};
 pub use keys::Separator;
+use refusals::Refusals;
 use report::{Finding, NO_READS, NO_SUCCESSFUL_READS, NOTHING_TESTED, Report, Validity};
 use requests::Requests;
 use updates::Updates;
@@ -75,6 +77,7 @@ pub struct Check {
     /// The number of rejected events and unreadable lines.
     left_out: u64,
     durability: Option<Box<Durability>>,
+    refusals: Option<Box<Refusals>>,
     commands: CommandChecks,
     assertions: Assertions,
     /// Present if the operations are transactions.
@@ -106,6 +109,7 @@ impl Check {
             updates: Updates::new(params.init.is_some()),
             left_out: 0,
             durability: None,
+            refusals: None,
             commands: CommandChecks::default(),
             assertions: Assertions::default(),
             requests: (functions == ["txn"]).then(Requests::default),
@@ -187,7 +191,13 @@ impl Check {
     /// Also reports an update that is missing after [`durability::RECOVERED`]. The history must be
     /// that of a built-in workload for this model.
     pub fn require_durability(&mut self, model: &str) {
-        self.durability = Durability::of(model).map(Box::new);
+        self.durability = Some(Box::new(Durability::of(model)));
+    }
+
+    /// Also reports a compare-and-set that was wrongly declined. The history must be that of a
+    /// built-in workload on linearizable registers.
+    pub fn judge_refusals(&mut self) {
+        self.refusals = Some(Box::default());
     }
 
     /// Makes a check that forbids foresight also report a value that no write has given, even
@@ -316,6 +326,9 @@ impl Check {
         if let Some(durability) = &mut self.durability {
             durability.take(call, op);
         }
+        if let Some(refusals) = &mut self.refusals {
+            refusals.take(call, op);
+        }
         if !self.updates.has_succeeded {
             self.updates.take(self.observer, call, op);
         }
@@ -388,6 +401,9 @@ impl Check {
             report.figures.remove("strongest_standing");
         }
         report.warn(self.pairing.warnings());
+        if let Some(refusals) = self.refusals {
+            refusals.conclude(&mut report);
+        }
         if let Some(durability) = self.durability {
             durability.conclude(&mut report);
         }

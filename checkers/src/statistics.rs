@@ -223,10 +223,16 @@ impl Collector {
             self.active.push(self.timeline.active().to_vec());
         }
         let node = op.node.as_ref().map(|node| self.nodes.id(node));
+        // The harness itself cuts off and restarts nodes then, which says nothing about any fault.
+        let is_ending = matches!(
+            self.timeline.phases().last(),
+            Some((Phase::FinalUpdates, _))
+        );
+        let time = op.time.filter(|_| !is_ending);
         let clients = &mut self.client_time;
         let call = Call {
             begin: op.time,
-            since: op.time.map(|time| clients.begin(process, time, node)),
+            since: time.map(|time| clients.begin(process, time, node)),
             phase: self.timeline.phases().len() as u32,
             faults: self.active.len() as u32 - 1,
             node,
@@ -235,7 +241,7 @@ impl Collector {
         if let Some(recorder) = &mut self.staleness {
             recorder.invoke(op, process);
         }
-        if let Some(time) = op.time {
+        if let Some(time) = time {
             self.outages.invoke(time, call.node);
         }
         self.each(&call, |tally| tally.invoke(call.f));
@@ -263,7 +269,7 @@ impl Collector {
             self.undisturbed.completed += 1;
             self.undisturbed.unserved += u64::from(!served);
         }
-        if let Some(time) = op.time {
+        if let Some(time) = call.since.and(op.time) {
             let outages = &mut self.outages;
             outages.complete(time, call.node, served, &self.timeline);
             self.client_time.end(process, time, call.node, op.kind);

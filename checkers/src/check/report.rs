@@ -341,6 +341,17 @@ impl Report {
         }
     }
 
+    /// Puts a violation first that breaks every claim, whatever the model's checker has said.
+    pub(crate) fn overrule(&mut self, finding: Finding) {
+        self.findings.insert(0, finding);
+        self.add_violations([]);
+        self.figures.remove("strongest_standing");
+        self.unknown = None;
+        for claim in &mut self.claims {
+            claim.validity = Validity::Invalid;
+        }
+    }
+
     /// Changes every verdict to `unknown`, including violations, but keeps the findings. Use this
     /// when the history is too unreliable to support a verdict.
     pub fn withdraw(&mut self, reason: impl Into<String>) {

@@ -16,7 +16,7 @@ use crate::history::intern::{Interner, ValueId};
 use crate::{Op, OpType, Value};
 
 pub const NAME: &str = "eventual-register";
-pub(crate) const FUNCTIONS: &[&str] = &["read", "write", "cas"];
+pub(crate) const FUNCTIONS: &[&str] = &["read", "write", "cas", "delete"];
 /// The figure with the time of the first write that a final read has found.
 pub const FIRST_KEPT_NS: &str = "first_kept_ns";
 pub const DISAGREE: &str = "nodes-disagree";
@@ -84,6 +84,7 @@ impl Checker for Eventual {
         if op.kind == OpType::Invoke {
             let value = match (&*op.f, op.value.as_items()) {
                 ("cas", Some([_, new])) => new,
+                ("delete", _) => &Value::Nil,
                 ("cas", _) => return Err(OpError::wrong_value(op, "[old new]")),
                 _ => &op.value,
             };
@@ -289,9 +290,12 @@ impl Eventual {
     }
 
     fn lost(&self, write: &Call, read: &Call) -> Finding {
+        let update = match self.value(write) {
+            Value::Nil => "delete of".to_owned(),
+            value => format!("write of {value} to"),
+        };
         let summary = format!(
-            "the write of {} to key {} was acknowledged {}, but no final read showed it; one found {}",
-            self.value(write),
+            "the {update} key {} was acknowledged {}, but no final read showed it; one found {}",
             self.keys.value(write.key),
             write.at,
             self.found(read)

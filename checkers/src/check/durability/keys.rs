@@ -1,33 +1,42 @@
-//! The updates of lists and registers, and what a read after a restart owes to them.
+//! The updates of lists and registers, and what a read after the recovery owes to them.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use serde_json::json;
 
+use super::steps::{Key, Step, steps};
 use crate::check::report::Finding;
 use crate::check::words::Moment;
 use crate::history::CallId;
 use crate::{Op, OpType, Value};
 
-/// The keys of a scan beyond this many are not compared.
-const SCANNED_KEYS_MAX: usize = 1 << 16;
-
 #[derive(Default)]
 pub(super) struct Keys {
+    pub order: Order,
     /// Each key's updates that have not failed, in the order of their starts.
-    updates: FxHashMap<i64, Vec<Update>>,
+    updates: FxHashMap<Key, Vec<Update>>,
     open: FxHashMap<usize, Open>,
-    /// The keys that a delete may have removed.
-    deleted: FxHashSet<i64>,
+}
+
+/// When a write must replace one that was acknowledged before it began.
+#[derive(Default, Clone, Copy)]
+pub(super) enum Order {
+    /// If one client made both. Replicas may settle the order of others in any way.
+    Session,
+    /// Also once a read has shown it, since a single node does not go back.
+    #[default]
+    Seen,
+    RealTime,
 }
 
 struct Open {
-    keys: Vec<i64>,
+    keys: Vec<Key>,
     owed_before: Option<i64>,
 }
 
 struct Update {
-    call: usize,
-    value: i64,
+    call: CallId,
+    /// `None` for a delete.
+    value: Option<i64>,
     is_append: bool,
     began: u64,
     ended: Option<Moment>,
@@ -35,112 +44,51 @@ struct Update {
     is_seen: bool,
 }
 
-struct Step<'a> {
-    f: &'a str,
-    key: i64,
-    value: &'a Value,
-}
-
-impl Step<'_> {
-    fn is_read(&self) -> bool {
-        matches!(self.f, "r" | "read")
-    }
-}
-
-/// A scan reads each key of its range, also those for which it finds no row.
-fn scanned(step: &Value) -> Option<impl Iterator<Item = Step<'_>>> {
-    let [_, range, rows] = step.as_items()? else {
-        return None;
-    };
-    let [from, to] = range.as_items()? else {
-        return None;
-    };
-    let rows = rows
-        .as_items()?
-        .iter()
-        .filter_map(|row| match row.as_items()? {
-            [key, value] => Some((key.as_int()?, value)),
-            _ => None,
-        });
-    let rows = FxHashMap::from_iter(rows);
-    let keys = (from.as_int()?..to.as_int()?).take(SCANNED_KEYS_MAX);
-    Some(keys.map(move |key| Step {
-        f: "r",
-        key,
-        value: rows.get(&key).copied().unwrap_or(&Value::Nil),
-    }))
-}
-
-fn steps<'a>(op: &'a Op, value: &'a Value) -> Vec<Step<'a>> {
-    let of_transaction = |step: &'a Value| match step.as_items()? {
-        [f, key, value] => Some(Step {
-            f: f.as_name()?,
-            key: key.as_int()?,
-            value,
-        }),
-        _ => None,
-    };
-    let key = op.key.as_ref().and_then(Value::as_int).unwrap_or(0);
-    match (&*op.f, value.as_items()) {
-        ("txn", steps) => steps
-            .into_iter()
-            .flatten()
-            .flat_map(|it| scanned(it).into_iter().flatten().chain(of_transaction(it)))
-            .collect(),
-        ("cas", Some([_, value])) => vec![Step {
-            f: "write",
-            key,
-            value,
-        }],
-        (f, _) => vec![Step { f, key, value }],
-    }
-}
-
 impl Keys {
+    pub fn in_order(order: Order) -> Keys {
+        Keys {
+            order,
+            ..Keys::default()
+        }
+    }
+
     pub fn take(&mut self, call: CallId, op: &Op, owed_before: Option<i64>) -> Option<Finding> {
         let unpacked = matches!(op.value, Value::Packed(_)).then(|| op.value.clone().unpacked());
         let steps = steps(op, unpacked.as_ref().unwrap_or(&op.value));
         if op.kind == OpType::Invoke {
-            let keys = steps
-                .iter()
-                .filter_map(|it| self.begin(call, op, it))
-                .collect();
+            let updates = steps.iter().filter(|it| !it.is_read());
+            let keys = updates.map(|it| self.begin(call, op, it)).collect();
             self.open.insert(call.number, Open { keys, owed_before });
             return None;
         }
         let open = self.open.remove(&call.number)?;
-        open.keys.iter().for_each(|key| self.end(call, op, *key));
+        open.keys.iter().for_each(|key| self.end(call, op, key));
         let is_plain_read =
             |it: &&Step| op.kind == OpType::Ok && it.is_read() && !open.keys.contains(&it.key);
         let mut reads = steps.iter().filter(is_plain_read);
         reads.find_map(|it| self.read(op, it, open.owed_before))
     }
 
-    /// Returns the key, if the step is an update.
-    fn begin(&mut self, call: CallId, op: &Op, step: &Step) -> Option<i64> {
-        if step.f == "delete" {
-            self.deleted.insert(step.key);
-            return Some(step.key);
-        }
-        let value = step.value.as_int().filter(|_| !step.is_read())?;
-        self.updates.entry(step.key).or_default().push(Update {
-            call: call.number,
-            value,
+    fn begin(&mut self, call: CallId, op: &Op, step: &Step) -> Key {
+        let updates = self.updates.entry(step.key.clone()).or_default();
+        updates.push(Update {
+            call,
+            value: step.value.as_int(),
             is_append: step.f == "append",
             began: op.index,
             ended: None,
             is_acknowledged: false,
             is_seen: false,
         });
-        Some(step.key)
+        step.key.clone()
     }
 
-    fn end(&mut self, call: CallId, op: &Op, key: i64) {
-        let updates = self.updates.entry(key).or_default();
-        let Some(at) = updates
-            .iter()
-            .rposition(|it| it.call == call.number && it.ended.is_none())
-        else {
+    fn end(&mut self, call: CallId, op: &Op, key: &Key) {
+        let is_open = |it: &Update| it.call.number == call.number && it.ended.is_none();
+        let Some(updates) = self.updates.get_mut(key) else {
+            return;
+        };
+        let Some(at) = updates.iter().rposition(is_open) else {
             return;
         };
         if op.kind == OpType::Fail {
@@ -154,33 +102,28 @@ impl Keys {
     fn read(&mut self, op: &Op, step: &Step, owed_before: Option<i64>) -> Option<Finding> {
         let Step { key, value, .. } = step;
         let updates = self.updates.get_mut(key)?;
-        if let Some(seen) = updates
-            .iter_mut()
-            .rfind(|it| value.as_int() == Some(it.value))
+        if let Some(found) = value.as_int()
+            && let Some(seen) = updates.iter_mut().rfind(|it| it.value == Some(found))
         {
             seen.is_seen = true;
         }
         let owed_before = owed_before?;
-        if value.is_nil() && self.deleted.contains(key) {
-            return None;
-        }
-        let is_owed = |it: &&Update| {
-            it.is_acknowledged
-                && it
-                    .ended
-                    .and_then(|it| it.time)
-                    .is_some_and(|it| it < owed_before)
+        let mut owed = updates.iter().rev().filter(|it| it.is_owed(owed_before));
+        let lost = if let Some(list) = value.as_items() {
+            owed.find(|it| it.is_missing_from(list, updates))?
+        } else {
+            let sources = Vec::from_iter(updates.iter().filter(|it| it.value == value.as_int()));
+            // A value that nobody wrote is an anomaly of its own.
+            if sources.is_empty() && !value.is_nil() {
+                return None;
+            }
+            owed.find(|it| sources.iter().all(|source| it.replaces(source, self.order)))?
         };
-        let lost = updates
-            .iter()
-            .rev()
-            .filter(is_owed)
-            .find(|it| it.is_missed_by(value, updates))?;
-        let what = format!(
-            "the {} of {} to key {key}",
-            if lost.is_append { "append" } else { "write" },
-            lost.value
-        );
+        let what = match lost.value {
+            None => format!("the delete of key {key}"),
+            Some(element) if lost.is_append => format!("the append of {element} to key {key}"),
+            Some(written) => format!("the write of {written} to key {key}"),
+        };
         let is_empty = value.is_nil() || value.as_items().is_some_and(<[Value]>::is_empty);
         let found = match value {
             _ if is_empty => "found nothing".to_owned(),
@@ -195,33 +138,38 @@ impl Keys {
             "lost-write",
             summary,
             &[acknowledged, Moment::of(op)],
-            json!({ "key": key }),
+            json!({ "key": key.number() }),
         );
         Some(finding.with_note(op.index, None, &format!("lacks {what}")))
     }
 }
 
 impl Update {
+    fn is_owed(&self, before_ns: i64) -> bool {
+        let ended_ns = self.ended.and_then(|it| it.time);
+        self.is_acknowledged && ended_ns.is_some_and(|it| it < before_ns)
+    }
+
     fn precedes(&self, other: &Update) -> bool {
         self.ended.is_some_and(|it| it.index < other.began)
     }
 
-    /// Whether no isolation level and no order of `all` updates explains the read.
-    fn is_missed_by(&self, read: &Value, all: &[Update]) -> bool {
-        match read.as_items() {
-            None if read.is_nil() => true,
-            // Weak isolation lets one of two concurrent appends replace the other.
-            Some(list) => {
-                let is_apart =
-                    |it: &Update| it.call == self.call || it.precedes(self) || self.precedes(it);
-                list.is_empty()
-                    || !list.contains(&Value::Int(self.value)) && all.iter().all(is_apart)
-            }
-            // A write that nobody has seen may be ordered before an earlier one.
-            None => {
-                let mut sources = all.iter().filter(|it| read.as_int() == Some(it.value));
-                self.is_seen && sources.all(|it| it.is_acknowledged && it.precedes(self))
-            }
-        }
+    /// Weak isolation lets one of two concurrent appends replace the other.
+    fn is_missing_from(&self, list: &[Value], all: &[Update]) -> bool {
+        let is_apart = |it: &Update| {
+            it.call.number == self.call.number || it.precedes(self) || self.precedes(it)
+        };
+        let is_there = list.iter().any(|it| it.as_int() == self.value);
+        list.is_empty() || !is_there && all.iter().all(is_apart)
+    }
+
+    fn replaces(&self, other: &Update, order: Order) -> bool {
+        let is_ordered = match order {
+            Order::RealTime => true,
+            _ if self.call.process == other.call.process => true,
+            Order::Seen => self.is_seen,
+            Order::Session => false,
+        };
+        is_ordered && other.is_acknowledged && other.precedes(self)
     }
 }

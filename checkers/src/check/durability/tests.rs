@@ -3,10 +3,10 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::RECOVERED;
+use super::{COPIES, LOST_REPLICATED_WRITE, RECOVERED, WRITES_ARE_ORDERED};
 use crate::check::Params;
 use crate::check::budget::Budget;
-use crate::check::report::Validity;
+use crate::check::report::{Report, Validity};
 use crate::consistency::Model;
 use crate::registry::model_named;
 use crate::testing::recording::Recording;
@@ -23,9 +23,13 @@ fn restart(recording: &mut Recording) {
     );
 }
 
-fn is_lost(recording: &Recording, model: &str) -> bool {
-    let consistency =
-        Vec::from_iter((!["bank", "monotonic"].contains(&model)).then_some(Model::ReadCommitted));
+fn declare(recording: &mut Recording, event: &'static str, value: Value) {
+    recording.event(Process::Named("harness".into()), OpType::Info, event, value);
+}
+
+fn report(recording: &Recording, model: &str) -> Report {
+    let is_transactional = ["list-append", "rw-register", "rw-range"].contains(&model);
+    let consistency = if is_transactional { vec![Model::ReadCommitted] } else { Vec::new() };
     let mut check = model_named(model).unwrap().checker(&Params {
         consistency,
         ..Params::default()
@@ -34,7 +38,11 @@ fn is_lost(recording: &Recording, model: &str) -> bool {
     for op in &recording.ops {
         check.push(op).unwrap();
     }
-    let report = check.finish(&Budget::unlimited());
+    check.finish(&Budget::unlimited())
+}
+
+fn is_lost(recording: &Recording, model: &str) -> bool {
+    let report = report(recording, model);
     assert!(
         report.findings.iter().all(|it| it.anomaly == "lost-write"),
         "{report:?}"
@@ -90,16 +98,22 @@ fn a_list_owes_its_acknowledged_appends_after_a_restart() {
 }
 
 #[test]
-fn a_register_does_not_go_back_behind_a_value_that_was_read() {
-    for (is_seen, found, expected) in [
-        (true, Value::Int(2), false),
-        (true, Value::Int(1), true),
-        (false, Value::Int(1), false),
-        (false, Value::Nil, true),
+fn a_register_does_not_go_back_to_a_value_that_was_certainly_replaced() {
+    for (are_ordered, writer, is_seen, found, expected) in [
+        (None, 1, true, Value::Int(2), false),
+        (None, 1, true, Value::Int(1), true),
+        (None, 1, false, Value::Int(1), false),
+        (None, 1, false, Value::Nil, true),
+        (Some(false), 1, true, Value::Int(1), false),
+        (Some(false), 0, false, Value::Int(1), true),
+        (Some(true), 1, false, Value::Int(1), true),
     ] {
         let recording = &mut Recording::default();
+        if let Some(are_ordered) = are_ordered {
+            declare(recording, WRITES_ARE_ORDERED, Value::Bool(are_ordered));
+        }
         recording.call(0, "txn", txn("w", 1.into()));
-        recording.call(1, "txn", txn("w", 2.into()));
+        recording.call(writer, "txn", txn("w", 2.into()));
         if is_seen {
             read(recording, 2.into());
         }
@@ -132,9 +146,11 @@ fn bank(transfers: &[(i64, i64, OpType)], balances: [i64; 3]) -> Recording {
 }
 
 #[test]
-fn a_transfer_without_cover_may_have_been_skipped() {
-    assert!(!is_lost(&bank(&[(0, 21, OpType::Ok)], [20; 3]), "bank"));
-    assert!(is_lost(&bank(&[(0, 20, OpType::Ok)], [20; 3]), "bank"));
+fn a_loss_shows_beside_many_unknown_transfers_that_cannot_explain_it() {
+    let mut transfers = vec![(0, 3, OpType::Ok)];
+    transfers.extend((0..60).map(|it| (it % 3, 2, OpType::Info)));
+    assert!(is_lost(&bank(&transfers, [20; 3]), "bank"));
+    assert!(!is_lost(&bank(&transfers, [1, 29, 30]), "bank"));
 }
 
 proptest! {
@@ -162,33 +178,16 @@ proptest! {
     }
 }
 
-proptest! {
-    /// Each increment reads, writes and is acknowledged in three turns, so it may overwrite others.
-    #[test]
-    fn a_register_owes_what_its_increments_have_certainly_added(clients in 1..4usize, turns in vec(0..6usize, 0..60)) {
-        let is_lost_with = |found: &dyn Fn(i64) -> i64| {
-            let recording = &mut Recording::default();
-            recording.call(0, "inc", Value::Nil);
-            let (mut register, mut seen, mut stage) = (1, [0; 3], [0; 3]);
-            for client in turns.iter().map(|it| it % clients) {
-                match stage[client] % 3 {
-                    0 => {
-                        recording.invoke(client as i64, "inc", Value::Nil);
-                        seen[client] = register;
-                    }
-                    1 => register = seen[client] + 1,
-                    _ => _ = recording.ok(client as i64, "inc", Value::Nil),
-                }
-                stage[client] += 1;
-            }
-            restart(recording);
-            recording.invoke(9, "read", Value::Nil);
-            recording.ok(9, "read", found(register));
-            is_lost(recording, "monotonic")
-        };
-        prop_assert!(!is_lost_with(&|kept| kept));
-        prop_assert!(is_lost_with(&|_| 0));
-        prop_assert!(clients > 1 || is_lost_with(&|_| turns.len() as i64 / 3));
+#[test]
+fn a_register_owes_each_acknowledged_increment() {
+    for (found, expected) in [(1, true), (2, false), (3, false)] {
+        let recording = &mut Recording::default();
+        (0..3).for_each(|process| _ = recording.invoke(process, "inc", Value::Nil));
+        (0..2).for_each(|process| _ = recording.ok(process, "inc", Value::Nil));
+        restart(recording);
+        recording.invoke(9, "read", Value::Nil);
+        recording.ok(9, "read", found);
+        assert_eq!(is_lost(recording, "monotonic"), expected, "{found}");
     }
 }
 
@@ -220,5 +219,38 @@ fn a_scan_owes_the_rows_in_its_range_that_nobody_has_deleted() {
             scan(Value::List(Vec::from_iter(is_found.then(|| list(&[0, 1]))))),
         );
         assert_eq!(is_lost(recording, "rw-range"), expected);
+    }
+}
+
+#[test]
+fn only_a_write_that_all_nodes_have_shown_and_then_lacked_is_beyond_excuse() {
+    for (model, f, shown, lacking) in [
+        ("register", "write", Value::Int(5), Value::Nil),
+        ("set", "add", list(&[5]), list(&[])),
+        ("counter-bounds", "add", Value::Int(5), Value::Int(0)),
+    ] {
+        // A capital letter is a node that shows the write, and a small one is a node that lacks it.
+        for (reads, expected) in [
+            ("ABab", true),
+            ("Aab", false),
+            ("ABa", false),
+            ("ABaAb", false),
+            ("ABabA", false),
+        ] {
+            let recording = &mut Recording::default();
+            declare(recording, COPIES, 2.into());
+            recording.call(0, f, 5);
+            for node in reads.chars() {
+                let found = if node.is_uppercase() { &shown } else { &lacking };
+                recording.invoke(1, "read", Value::Nil);
+                recording.ok(1, "read", found.clone()).node =
+                    Some(node.to_lowercase().to_string().into());
+            }
+            let findings = report(recording, model).findings;
+            let is_found = findings
+                .iter()
+                .any(|it| it.anomaly == LOST_REPLICATED_WRITE);
+            assert_eq!(is_found, expected, "{model}, {reads}");
+        }
     }
 }
