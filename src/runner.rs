@@ -1,25 +1,22 @@
 //! The runner: drives clients and faults through the phases of a run, and records what happens.
 //!
-//! The phases are setup, load with faults, heal, recover, final reads and final updates. The runner
+//! The phases are setup, load with faults, heal, recover and the `ending`. The runner
 //! writes the history and returns [`RunFacts`]. It does not check the history.
 
 pub(crate) mod after_crash;
-mod after_load;
 mod answers;
 mod changed_files;
 pub mod checks;
 pub mod client;
-pub(crate) mod convergence;
 mod copies;
 pub mod demands;
 pub mod disks;
 mod driver;
+pub(crate) mod ending;
 mod expiry;
 pub(crate) mod failures;
 pub mod faults;
 pub mod feed;
-mod final_reads;
-mod final_updates;
 pub(crate) mod groups;
 mod health;
 mod leadership;
@@ -27,7 +24,6 @@ mod load;
 mod needed_calls;
 pub mod overload;
 mod queue;
-mod read_back;
 pub mod recorder;
 mod recovery;
 pub mod sdk;
@@ -45,11 +41,12 @@ mod waited;
 mod waits;
 mod watch;
 mod worker;
+pub(crate) mod written;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use faultbench_checkers::history::events::{HARNESS, Phase};
@@ -74,11 +71,11 @@ pub use answers::{Malformed, Unsupported};
 use client::{Client, System};
 use disks::{DiskFacts, Reactions};
 use driver::CallDriver;
+pub use ending::RefusedUpdate;
+pub(crate) use ending::Taken;
 use faults::FaultRecord;
 use feed::Feed;
-pub use final_updates::RefusedUpdate;
 use recorder::Recorder;
-pub(crate) use sequel::live::Taken;
 use start::StartAllowance;
 use steps::{ProblemKind, RunStep, StepOutcome, StepRecord, Steps};
 use stop::Stop;
@@ -88,6 +85,7 @@ pub(crate) use updates::Lapse;
 use updates::Updates;
 pub use worker::Unserved;
 use worker::Worker;
+use written::Written;
 
 /// State shared by all tasks of a run.
 pub struct RunContext {
@@ -111,8 +109,6 @@ pub struct RunContext {
     trouble: ClientTrouble,
     /// The steps of the faults that have ended.
     fault_steps: Mutex<Vec<StepRecord>>,
-    /// The rounds of final updates so far.
-    update_rounds: AtomicU64,
     start_allowance: StartAllowance,
     driver: Box<dyn CallDriver>,
     next_process: AtomicI64,
@@ -126,6 +122,7 @@ impl RunContext {
         stop: Stop,
     ) -> Result<RunContext, PlanError> {
         recorder.name_nodes(plan.setting.topology());
+        recorder.with_written(|it| *it = Written::of(Some(&plan.setting), [].into_iter()));
         let workload = plan.setting.workload()?;
         let driver: Box<dyn CallDriver> = match workload.driver() {
             Driver::Client => Box::new(driver::Clients),
@@ -138,10 +135,10 @@ impl RunContext {
             workload,
             groups: generator.map(|it| groups::Groups::new(it, has_replicas)),
             topology: plan.setting.topology(),
-            answers: Answers::new(plan.setting.topology()),
+            answers: Answers::new(plan.setting.topology(), plan.setting.lets_reads_lag()),
             leadership: Default::default(),
             reactions: Reactions::default(),
-            updates: Updates::new(&plan.setting),
+            updates: Updates::default(),
             injections: Mutex::default(),
             plan,
             system: parts.system,
@@ -152,7 +149,6 @@ impl RunContext {
             stop,
             trouble: ClientTrouble::default(),
             fault_steps: Mutex::default(),
-            update_rounds: AtomicU64::new(0),
             start_allowance: StartAllowance::default(),
             driver,
             next_process: AtomicI64::new(0),
@@ -260,7 +256,11 @@ pub struct RunFacts {
     pub(crate) lapses: Vec<Lapse>,
     pub(crate) failures: failures::Failures,
     pub(crate) sequel: Option<Taken>,
-    /// A number that no call of the load has.
+    /// The nodes that a bare majority has needed for a write at the end.
+    pub(crate) caught_up: Vec<NodeId>,
+    /// The backend must still try a fresh cluster, and then record [`RunStep::CatchUp`].
+    pub(crate) behind: Option<ending::Behind>,
+    /// No call so far has this number, or a higher one.
     pub(crate) calls_planned: u64,
     /// The first error that a lone library has answered with, if no fault had begun.
     pub(crate) unprovoked: Option<Unprovoked>,
@@ -316,13 +316,6 @@ impl RunFacts {
     }
 }
 
-/// How long each setup call and each final read may take, retries included.
-const MUST_SUCCEED_WITHIN: Duration = Duration::from_secs(15);
-
-/// How long to wait for each node's first response. After this timeout the load starts anyway, and
-/// any unresponsive node shows up in the results.
-const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
-
 /// Runs the plan until it ends or a stop is requested. Then heals the faults, waits for recovery,
 /// and makes the final reads. Aborts immediately if a client is broken.
 pub async fn run(context: &Arc<RunContext>) -> RunFacts {
@@ -375,6 +368,7 @@ fn sum_up(context: &RunContext, mut facts: RunFacts, broken: Option<String>) -> 
 async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
     enter(context, Phase::Setup);
     expiry::record_tolerance(context);
+    written::record_promises(context);
     facts.first_op = Some(std::time::Instant::now());
     let spares = membership::spares(context.plan.faults.iter().map(|planned| &planned.fault));
     let prepared = prepare(context, facts, &spares).await;
@@ -423,13 +417,13 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         .record(RunStep::Heal, context.heal_all(), &context.stop);
     context.answer_io_errors(Duration::ZERO);
     enter(context, Phase::Recover);
-    let recovered = after_load::recover(context, facts, &spares).await;
+    let recovered = ending::recover(context, facts, &spares).await;
     facts
         .steps
         .record(RunStep::Recovery, recovered, &context.stop);
     facts.calls_planned = loaded.calls.max(loaded.planned);
-    let harmed = |facts: &RunFacts| sequel::live::harmed(context, facts);
-    after_load::finish(context, facts, loaded.calls, harmed).await;
+    let needs = |facts: &RunFacts| ending::Needs::of(context, facts);
+    ending::finish(context, facts, loaded.calls, needs).await;
 }
 
 /// All that comes between the start and the load.
@@ -454,8 +448,6 @@ async fn prepare(
 fn enter(context: &RunContext, phase: Phase) {
     tracing::info!(phase = phase.name(), "phase begins");
     context.progress.phase(phase);
-    let is_final = phase == Phase::FinalReads && context.workload.converges();
-    context.recorder.mark_calls_final(is_final);
     context.record_event("phase", phase_event(phase));
 }
 
@@ -465,11 +457,12 @@ pub(crate) fn phase_event(phase: Phase) -> Value {
 
 async fn set_up(context: &Arc<RunContext>, facts: &mut RunFacts) -> Result<(), String> {
     let mut worker = Worker::before_faults(context.first_server(), context);
+    let within = context.plan.setting.recovery_deadline();
     for call in context.workload.setup() {
-        let served = worker.call_until_ok(&call, Instant::now() + MUST_SUCCEED_WITHIN);
+        let served = worker.call_until_ok(&call, Instant::now() + within);
         served.await.map_err(|unserved| {
             let (f, why) = (call.f(), unserved.reason());
-            format!("`{f}` did not succeed within {MUST_SUCCEED_WITHIN:?}: {why}")
+            format!("`{f}` did not succeed within --recovery-deadline: {why}")
         })?;
     }
     facts.clock_warning = worker::grammar::set_up(context).await?;
@@ -491,7 +484,7 @@ async fn warm_up_clients(context: &Arc<RunContext>) {
             let heard = |unserved: &Unserved| {
                 matches!(unserved, Unserved::Declined(_) | Unserved::Unavailable(_))
             };
-            let deadline = Instant::now() + FIRST_RESPONSE_TIMEOUT;
+            let deadline = Instant::now() + context.plan.setting.recovery_deadline();
             let probe = context.workload.probe();
             worker.call_until(&probe, deadline, heard).await
         });

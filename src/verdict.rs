@@ -272,9 +272,10 @@ const LAGGING: [&str; 4] = ["lost", "stale", "lost-write", "out-of-bounds"];
 
 /// Whether the history's anomalies could all go away with more time.
 fn is_lag(findings: &VerdictInputs<'_>) -> bool {
-    let workload = findings.setting.and_then(|it| it.workload().ok());
+    let may_lag =
+        |it: &Setting| it.lets_reads_lag() || it.workload().is_ok_and(|it| it.converges());
     let mut anomalies = findings.report.iter().flat_map(|it| &it.findings);
-    workload.is_some_and(|it| it.converges())
+    findings.setting.is_some_and(may_lag)
         && anomalies.all(|it| LAGGING.contains(&it.anomaly) || it.anomaly == eventual::DISAGREE)
 }
 

@@ -14,11 +14,13 @@ use super::lifecycle::{Recorded, Running};
 use super::outcome::FinishedRun;
 use super::reference::Reference;
 use super::{Backend, Options, RunError, control};
+use crate::faults::Needs;
 use crate::host::abilities::{self, Abilities};
 use crate::host::fabric::{self, Attachment, Fabric, FabricChoice};
 use crate::host::image::Store;
 use crate::host::sandbox::ProcessTracking;
 use crate::plan::{Plan, Setting};
+use crate::runner::steps::{ProblemKind, RunStep, StepOutcome};
 use crate::runner::stop::Stop;
 use crate::targets::{self, Target};
 use crate::topology::node::NodeId;
@@ -229,7 +231,8 @@ pub(super) fn record(
     cluster.save_advice(dir.path());
     drop(cluster);
     let driven =
-        driven.and_then(|(run, _)| with_reference(run, &outline, &images, dir, options, stop));
+        driven.map(|(run, _)| with_fresh_cluster(run, &outline, &images, dir, options, stop));
+    let driven = driven.and_then(|run| with_reference(run, &outline, &images, dir, options, stop));
     let finished = driven.and_then(|run| match recording {
         None => Ok(run),
         Some(recording) => {
@@ -244,6 +247,56 @@ pub(super) fn record(
         target_version,
         ..finished?
     })
+}
+
+/// If no majority could use some node, finds out whether that is the same in a fresh cluster.
+fn with_fresh_cluster(
+    mut run: FinishedRun,
+    plan: &Plan,
+    images: &Images,
+    dir: &RunDir,
+    options: &Options,
+    stop: &Stop,
+) -> FinishedRun {
+    let Some(behind) = run.facts.behind.take() else {
+        return run;
+    };
+    (options.progress)().waiting("a fresh cluster");
+    let options = Options {
+        fabric: options.fabric.clone(),
+        ..Options::default()
+    };
+    let setting = Setting {
+        time_limit_ms: 1,
+        bursts: Vec::new(),
+        sequel: false,
+        final_restart: None,
+        ..plan.setting.clone()
+    };
+    let nodes_dir = dir.path().join("fresh");
+    let on_fresh = || {
+        let target = targets::build(&setting)?;
+        let fabric = network(&target, &setting, dir, &options)?;
+        let runtime = runtime_in_hub(&fabric)?;
+        let cluster = Cluster::with_images(fabric, target, images, &nodes_dir, Needs::default())?;
+        let plan = Plan {
+            setting: setting.clone(),
+            faults: Vec::new(),
+            ops: Vec::new(),
+        };
+        let driven = drive(&runtime, Arc::new(cluster), plan, None, &options, stop);
+        runtime.shutdown_background();
+        driven.map(|(run, _)| run.facts)
+    };
+    let outcome = match on_fresh() {
+        Ok(fresh) => behind.outcome(&fresh, &mut run.facts),
+        Err(why) => StepOutcome::failed(ProblemKind::Harness, format!("a fresh cluster: {why}")),
+    };
+    if let Err(error) = std::fs::remove_dir_all(&nodes_dir) {
+        tracing::warn!("cannot remove {}: {error}", nodes_dir.display());
+    }
+    run.facts.steps.record(RunStep::CatchUp, outcome, stop);
+    run
 }
 
 /// Does nothing unless the workload has a grammar.

@@ -95,6 +95,11 @@ impl FinishedRun {
             symptoms,
             failed_states: failures.states,
             restarted_ns: self.facts.restarted_ns(),
+            has_killed_all: self
+                .facts
+                .sequel
+                .as_ref()
+                .is_some_and(|it| it.has_killed_all),
             restart_was_unclean: self.facts.sequel.as_ref().is_some_and(|it| it.was_unclean),
             cpu_ms: None,
             first_update_ns: self.facts.first_update_ns,

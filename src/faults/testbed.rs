@@ -179,6 +179,11 @@ pub trait Restarts: Sync {
     /// Like [`Processes::start`], but first sets the start mode. Later restarts use the same mode.
     fn start_as(&self, node: NodeId, mode: StartMode) -> Result<(), String>;
 
+    /// The running nodes of other roles that start before this one, and whether each must be ready.
+    fn starts_after(&self, _node: NodeId) -> Vec<(NodeId, bool)> {
+        Vec::new()
+    }
+
     /// Waits until a started node is ready. Fails after the recovery deadline.
     fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::Plan;
 use super::PlanError;
 use faultbench_checkers::check::spelling::Spelling;
+use faultbench_checkers::consistency::Model;
 use faultbench_checkers::eventual;
 use faultbench_workloads::eventual::Eventual;
 use faultbench_workloads::grammar::{Generator, Grammar};
@@ -24,6 +25,25 @@ impl Setting {
             return None;
         }
         Eventual::instead_of(&self.workload)
+    }
+
+    /// The model that judges the history: a built-in one, or the path of a program.
+    pub(crate) fn model_name(&self) -> String {
+        let own = || Some(self.workload().ok()?.claim().model.to_owned());
+        self.model.clone().or_else(own).unwrap_or_default()
+    }
+
+    /// Whether a read of a built-in workload may lack an update that was acknowledged before it.
+    /// The last reads of a run must still show all of them.
+    pub(crate) fn lets_reads_lag(&self) -> bool {
+        let claims = self.claims().unwrap_or_default();
+        if self.custom_workload.is_some() || self.is_maelstrom() {
+            false
+        } else if claims.is_empty() {
+            ["bank", "monotonic", eventual::NAME].contains(&&*self.model_name())
+        } else {
+            !(claims.iter()).any(|it| it.keeps_real_time() || *it == Model::Linearizable)
+        }
     }
 
     pub fn grammar(&self) -> Option<&Grammar> {

@@ -29,6 +29,8 @@ pub(crate) struct Unprovoked {
 struct Noted {
     servers: Vec<NodeId>,
     nodes: PerNode<Node>,
+    /// An `add` may show only after a while, like a broadcast.
+    do_adds_lag: bool,
     has_fault_begun: bool,
     all_took_updates: bool,
     succeeded: BTreeSet<Name>,
@@ -64,10 +66,11 @@ pub struct Unsupported {
 }
 
 impl Answers {
-    pub fn new(topology: Topology) -> Answers {
+    pub fn new(topology: Topology, do_adds_lag: bool) -> Answers {
         Answers(Mutex::new(Noted {
             servers: topology.servers().collect(),
             nodes: PerNode::new(topology, |_| Node::default()),
+            do_adds_lag,
             has_fault_begun: false,
             all_took_updates: false,
             succeeded: BTreeSet::new(),
@@ -178,6 +181,9 @@ impl Noted {
         node.updates_in_a_row = node.updates_in_a_row.saturating_add(1);
         self.succeeded.insert(call.f());
         self.published.extend(call.publishes());
+        if let (Call::Add { element }, true) = (call, self.do_adds_lag) {
+            self.published.insert((0, *element));
+        }
         // Nothing tells a custom workload's reads from its updates.
         if !self.has_fault_begun
             && !self.all_took_updates
@@ -200,7 +206,7 @@ mod tests {
 
     /// Whether all nodes count as taking updates after these writes, as `(node, succeeded)`.
     fn all_take(writes: &[(usize, bool)]) -> bool {
-        let answers = Answers::new(Topology::of(2));
+        let answers = Answers::new(Topology::of(2), false);
         for (node, succeeded) in writes {
             let outcome = if *succeeded { Outcome::Ok(None) } else { Outcome::Info(String::new()) };
             answers.note(

@@ -147,6 +147,17 @@ pub enum Refusals {
     Undeclared,
 }
 
+/// What the ending of a run may do to a store, and expect of it.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct EndingRules {
+    /// It promises to keep its data when all nodes are killed.
+    pub may_kill_all: bool,
+    /// It promises to survive partitions, and the backend can start a fresh cluster to compare.
+    pub may_cut_off: bool,
+    /// Of two writes to a key that do not overlap, the later one wins.
+    pub orders_writes: bool,
+}
+
 /// Creates clients. Implemented by clusters, and by fakes in tests and benchmarks.
 pub trait System: Send + Sync {
     /// Creates a client for `node`. The client normally talks only to that node. If the target's
@@ -188,6 +199,10 @@ pub trait System: Send + Sync {
 
     fn maintained_by(&self, _name: &str) -> MaintainedBy {
         MaintainedBy::AnyNode
+    }
+
+    fn ending_rules(&self) -> EndingRules {
+        EndingRules::default()
     }
 
     /// Whether a caveat allows the store to lose writes under faults.

@@ -20,6 +20,7 @@ use faultbench_workloads::{Call, Failure, Outcome};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::time::Instant;
 
+use super::written::Written;
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
 
@@ -44,8 +45,15 @@ struct PendingLines {
     bytes: Vec<u8>,
     next_index: u64,
     are_calls_final: bool,
+    written: Written,
     closing: bool,
     failure: Option<io::Error>,
+}
+
+struct Appended {
+    index: u64,
+    time_ns: i64,
+    lags: bool,
 }
 
 /// Records events of the harness from any thread, also while the cluster starts.
@@ -180,18 +188,21 @@ impl Recorder {
 
     /// Records an invocation. Returns its index and its time.
     pub(super) fn invoke_numbered(&self, caller: Caller, call: &Call) -> (u64, i64) {
-        self.append_at(caller.node, invocation(caller.process, call))
+        let appended = self.append_at(caller.node, invocation(caller.process, call));
+        (appended.index, appended.time_ns)
     }
 
-    /// Records a completion. An unsuccessful completion repeats the call's arguments.
-    pub fn complete(&self, caller: Caller, call: &Call, outcome: Outcome) {
-        self.append_at(caller.node, completion(caller.process, call, outcome));
+    /// Records a completion. An unsuccessful completion repeats the call's arguments. Returns true
+    /// if it is a read that [lags](Written::take).
+    pub fn complete(&self, caller: Caller, call: &Call, outcome: Outcome) -> bool {
+        let op = completion(caller.process, call, outcome);
+        self.append_at(caller.node, op).lags
     }
 
     /// Records a nemesis or harness event; see [`faultbench_checkers::history::events`]. Returns
     /// its time, in nanoseconds since the start.
     pub fn event(&self, process: Process, f: &str, value: Value) -> i64 {
-        self.append(event(process, f, value)).1
+        self.append(event(process, f, value)).time_ns
     }
 
     pub fn events(&self) -> EventWriter {
@@ -206,7 +217,12 @@ impl Recorder {
         self.shared.lock().are_calls_final = are_final;
     }
 
-    fn append_at(&self, node: NodeId, mut op: Op) -> (u64, i64) {
+    /// Gives access to what the history has written so far.
+    pub(super) fn with_written<T>(&self, work: impl FnOnce(&mut Written) -> T) -> T {
+        work(&mut self.shared.lock().written)
+    }
+
+    fn append_at(&self, node: NodeId, mut op: Op) -> Appended {
         op.node = Some(
             self.topology
                 .get_or_init(Topology::default)
@@ -216,7 +232,7 @@ impl Recorder {
         self.append(op)
     }
 
-    fn append(&self, op: Op) -> (u64, i64) {
+    fn append(&self, op: Op) -> Appended {
         self.shared.append(op, self.start)
     }
 
@@ -257,7 +273,7 @@ impl Shared {
         self.pending.lock()
     }
 
-    fn append(&self, mut op: Op, start: Instant) -> (u64, i64) {
+    fn append(&self, mut op: Op, start: Instant) -> Appended {
         let mut lines = self.lock();
         let time = start.elapsed().as_nanos() as i64;
         op.index = lines.next_index;
@@ -265,7 +281,11 @@ impl Shared {
         op.is_final = lines.are_calls_final && op.process.client().is_some();
         lines.next_index += 1;
         json_lines::write(&op, &mut lines.bytes);
-        (op.index, time)
+        Appended {
+            index: op.index,
+            time_ns: time,
+            lags: lines.written.take(&op),
+        }
     }
 
     fn write_until_closed(&self, mut file: File, interval: Duration) {

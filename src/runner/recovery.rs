@@ -21,7 +21,7 @@ const CRASH_POLL: Duration = Duration::from_millis(200);
 const MAY_BE_FOLLOWER: &str = ". It never served in this run. If it is a follower, `faultbench \
     probe FILE --update` teaches the clients to find the leader";
 const NOT_COMPARED: &str = "it sent reads on to the leader, so its own data was not compared";
-pub(super) const IN_TIME: &str = "within --recovery-deadline after the load ended";
+pub(super) const IN_TIME: &str = "within --recovery-deadline";
 
 /// Brings back the nodes that are no members. One that fails to join stays out, so no later wait
 /// can make up for a busy machine. Returns why one did not join.

@@ -36,6 +36,10 @@ pub(crate) enum RunStep {
         name: String,
     },
     FinalUpdates,
+    /// Each node is part of a bare majority that acknowledges a write.
+    CatchUp,
+    /// The last restart, and the reads and updates after it.
+    FinalRestart,
     /// The operations of a grammar are repeated without faults.
     Reference,
     CrashStates,
@@ -113,7 +117,7 @@ pub(crate) struct StepRecord {
 pub(crate) struct Steps(Vec<StepRecord>);
 
 impl RunStep {
-    pub const OF_EVERY_RUN: [RunStep; 9] = [
+    pub const OF_EVERY_RUN: [RunStep; 11] = [
         RunStep::Start,
         RunStep::Setup,
         RunStep::Load,
@@ -122,7 +126,17 @@ impl RunStep {
         RunStep::FinalReads,
         RunStep::Checks,
         RunStep::FinalUpdates,
+        RunStep::CatchUp,
+        RunStep::FinalRestart,
         RunStep::Teardown,
+    ];
+
+    pub(super) const AFTER_FINAL_READS: [RunStep; 5] = [
+        RunStep::Checks,
+        RunStep::PostRecoveryCheck,
+        RunStep::FinalUpdates,
+        RunStep::CatchUp,
+        RunStep::FinalRestart,
     ];
 
     pub fn of_fault(planned: &PlannedFault) -> RunStep {
@@ -148,6 +162,8 @@ impl fmt::Display for RunStep {
             RunStep::PostRecoveryCheck => "the post-recovery check",
             RunStep::Maintenance { name } => return write!(f, "the maintenance `{name}`"),
             RunStep::FinalUpdates => "the final updates",
+            RunStep::CatchUp => "the test that every node has caught up",
+            RunStep::FinalRestart => "the final restart",
             RunStep::Reference => "the comparison with a reference instance",
             RunStep::CrashStates => "the crash states",
             RunStep::StopCommand => "the stop command",
@@ -190,6 +206,16 @@ impl StepOutcome {
         StepOutcome::NotNeeded {
             reason: reason.to_owned(),
         }
+    }
+
+    /// Says in each problem that it came after this event.
+    pub(super) fn after(mut self, event: &str) -> StepOutcome {
+        if let StepOutcome::Failed { problems } = &mut self {
+            for problem in problems {
+                problem.text = format!("after {event}, {}", problem.text);
+            }
+        }
+        self
     }
 
     pub fn problems(&self) -> &[StepProblem] {

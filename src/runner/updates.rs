@@ -7,8 +7,6 @@ use faultbench_workloads::{Call, Driver, Failure, Outcome, Workload};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::convergence::{self, Writes};
-use crate::plan::Setting;
 use crate::text::names::Name;
 
 /// A function that the store has declined since its last success.
@@ -23,10 +21,9 @@ pub(crate) struct Lapse {
     pub declines: u64,
 }
 
+#[derive(Default)]
 pub(super) struct Updates {
     noted: Mutex<Option<Noted>>,
-    /// Kept only if the run waits for its replicas to converge.
-    writes: Option<Mutex<Writes>>,
 }
 
 #[derive(Default)]
@@ -44,23 +41,6 @@ struct Function {
 }
 
 impl Updates {
-    pub fn new(setting: &Setting) -> Updates {
-        Updates {
-            noted: Mutex::default(),
-            writes: if convergence::is_needed(setting) { Some(Mutex::default()) } else { None },
-        }
-    }
-
-    pub fn writes(&self) -> Option<Writes> {
-        Some(self.writes.as_ref()?.lock().clone())
-    }
-
-    pub fn set_writes(&self, writes: Writes) {
-        if let Some(own) = &self.writes {
-            *own.lock() = writes;
-        }
-    }
-
     pub fn load_begins(&self, workload: &dyn Workload) {
         *self.noted.lock() = (workload.driver() == Driver::Client).then(|| {
             let reads = workload.final_reads(1);
@@ -81,9 +61,6 @@ impl Updates {
         );
         if call.is_read() || stores_nothing {
             return;
-        }
-        if let (Some(writes), Outcome::Ok(_)) = (&self.writes, outcome) {
-            (writes.lock()).note(call.key().as_ref(), &call.value(), span_ns());
         }
         let mut noted = self.noted.lock();
         let Some(noted) = noted.as_mut().filter(|it| !it.reads.contains(&call.f())) else {

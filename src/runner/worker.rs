@@ -39,6 +39,12 @@ pub struct Worker {
     holds: Option<i64>,
     /// While a caller asks for it, the last result.
     result: Option<Value>,
+    /// The last call was a read that lacked an update which it owed.
+    has_lagged: bool,
+    /// Its calls get at most this long, even if the usual timeout is longer.
+    limit: Duration,
+    /// Its last transfer has an unknown outcome, and no read has succeeded since.
+    is_in_doubt: bool,
     /// The next call has this much more time than usual.
     extension: Duration,
     /// The time in the plan of the burst that the next call belongs to.
@@ -99,6 +105,9 @@ impl Worker {
             failing: None,
             holds: None,
             result: None,
+            has_lagged: false,
+            limit: Duration::MAX,
+            is_in_doubt: false,
             extension: Duration::ZERO,
             burst: None,
             burst_began_ns: None,
@@ -133,7 +142,7 @@ impl Worker {
             served => served,
         };
         let answers = &self.context.answers;
-        let node = self.client.contacted().unwrap_or(self.caller.node);
+        let node = self.contacted();
         let heard = if self.client.has_left_own_node() { node } else { self.caller.node };
         answers.note(heard, made, call, &outcome);
         // Nothing but its disk can be the reason, since it has no peers and no network.
@@ -162,7 +171,7 @@ impl Worker {
             node,
             ..self.caller
         };
-        self.context.recorder.complete(caller, call, outcome);
+        self.has_lagged = self.context.recorder.complete(caller, call, outcome);
         if retire {
             self.caller.process = self.context.new_process();
             // A lock belongs to the connection.
@@ -191,15 +200,36 @@ impl Worker {
         served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
     }
 
-    /// Like [`Worker::call_until_ok`], but returns the elements in the result.
-    pub async fn read_until_ok(
+    /// Like [`Worker::call_until`], but returns the elements in the result.
+    pub(super) async fn read_until(
         &mut self,
         call: &Call,
         deadline: Instant,
+        good: impl Fn(&Unserved) -> bool,
     ) -> Result<Vec<Element>, Unserved> {
         self.result = Some(Value::Nil);
-        let served = self.call_until_ok(call, deadline).await;
+        let served = self.call_until(call, deadline, good).await;
         served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
+    }
+
+    /// Records a read that an interrupt has cut off, so that the one before it is not the last word.
+    pub(super) fn leave_unanswered(&self, call: &Call) {
+        let failure = Failure::Unavailable("the run was interrupted".to_owned());
+        self.context.recorder.invoke(self.caller, call);
+        (self.context.recorder).complete(self.caller, call, Outcome::Fail(failure));
+    }
+
+    pub(super) fn has_lagged(&self) -> bool {
+        self.has_lagged
+    }
+
+    pub(super) fn limit_calls(&mut self, limit: Duration) {
+        self.limit = limit;
+    }
+
+    /// The node that received the last call.
+    pub(super) fn contacted(&self) -> NodeId {
+        self.client.contacted().unwrap_or(self.caller.node)
     }
 
     /// Whether a refusal has sent its last call to another node.
@@ -225,10 +255,11 @@ impl Worker {
 
     /// Returns the outcome that the client reports, or the time waited if the call times out.
     async fn answer(&mut self, number: u64, call: &Call) -> Result<Outcome, Duration> {
+        let setting = &self.context.plan.setting;
         let timeout = match call {
             // Abandoning a drain would lose the elements it has already dequeued.
-            Call::Drain => self.context.plan.setting.op_timeout().max(DRAINED_WITHIN),
-            _ => self.context.plan.setting.op_timeout(),
+            Call::Drain => setting.op_timeout().max(setting.recovery_deadline()),
+            _ => setting.op_timeout().min(self.limit),
         };
         let starts = !self.client.is_started();
         let allowance = if starts { self.context.start_allowance.get() } else { Duration::ZERO };
@@ -442,9 +473,6 @@ const READ_TIMEOUTS_MAX: u32 = 5;
 /// During setup, a client counts as broken once it has kept exiting for this long. Until then,
 /// exits are tolerated, because a store may report readiness shortly before it can serve.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
-
-/// Minimum timeout for draining a queue.
-const DRAINED_WITHIN: Duration = Duration::from_secs(10);
 
 const HELD_BACK: &str = "the client responded only after its input was closed: it must flush \
                          its output after every line";

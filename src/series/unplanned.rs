@@ -8,7 +8,7 @@ use crate::plan::Plan;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Unplanned {
-    /// The restart in a sequel.
+    /// A restart at the end of the run.
     SequelRestart = u32::MAX,
     /// The kills among crash states of which others have lost data.
     StateKill = u32::MAX - 1,
@@ -27,7 +27,10 @@ impl Unplanned {
     pub fn can_happen_in(self, plan: &Plan) -> bool {
         let mut actions = plan.faults.iter().map(|it| &it.fault.action);
         match self {
-            Unplanned::SequelRestart => plan.setting.sequel && !plan.setting.skips_restarts,
+            Unplanned::SequelRestart => {
+                let restarts = plan.faults.iter().any(|it| it.fault.effects().restarts());
+                (plan.setting.sequel || restarts) && !plan.setting.skips_restarts
+            }
             Unplanned::StateKill => actions.any(|it| it.crash_states().is_some()),
         }
     }

@@ -145,6 +145,11 @@ impl Request {
             let mut check = model.checker(params);
             if self.is_recorded {
                 check.require_durability(model.name);
+                let claims = &params.consistency;
+                let is_linearizable = claims.is_empty() || claims.contains(&Model::Linearizable);
+                if model.name == "cas-register" && is_linearizable {
+                    check.judge_refusals();
+                }
             }
             if self.looks_past_losses() {
                 model.forbid_foresight(&mut check, params.init.clone());

@@ -63,7 +63,7 @@ pub fn sequel(setting: &Setting, facts: &RunFacts, shown_ns: Option<i64>) -> &'s
         ""
     } else if records_a_cluster(setting, &facts.faults) {
         ". It showed after all nodes were killed and started again, at the end of the recording"
-    } else if setting.ends_by_killing_all() {
+    } else if facts.sequel.as_ref().is_some_and(|it| it.has_killed_all) {
         ". It showed after the nodes were started again, at the end of the run"
     } else {
         ". It showed after one more restart, in the post-recovery check"

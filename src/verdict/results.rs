@@ -67,6 +67,9 @@ pub struct Results {
     /// Whether that restart was a kill, because the node did not shut down on SIGTERM.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) restart_was_unclean: bool,
+    /// Whether the run has ended by killing all nodes of a cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_killed_all: bool,
     /// When the first update after the setup was acknowledged, on the history's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_update_ns: Option<i64>,
@@ -331,9 +334,10 @@ impl Results {
         }
     }
 
-    /// Whether all nodes are killed in its post-recovery check.
+    /// Whether all nodes are killed at its end. The results of earlier versions tell only by the plan.
     pub(crate) fn restarts_by_killing_all(&self) -> bool {
-        self.setting.ends_by_killing_all()
+        self.has_killed_all
+            || self.setting.ends_by_killing_all()
             || super::disks::records_a_cluster(&self.setting, &self.faults)
     }
 

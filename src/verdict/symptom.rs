@@ -6,6 +6,7 @@ pub(crate) mod stored;
 use std::fmt;
 use std::ops::Range;
 
+use faultbench_checkers::check::durability;
 use faultbench_checkers::check::report::{Finding, Report, Validity};
 use faultbench_checkers::check::{assertions, suite};
 use faultbench_checkers::dumps;
@@ -34,6 +35,7 @@ const BEYOND_LOST_WRITES: &[&str] = &[
     "failed-check",
     "nodes-disagree",
     "two-leaders",
+    durability::LOST_REPLICATED_WRITE,
     // Replicas must agree, and a store must respond, whatever was lost.
     dumps::REPLICAS_DIFFER,
     dumps::NO_RESPONSE,

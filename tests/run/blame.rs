@@ -290,21 +290,21 @@ fn shared_memory_stays_in_the_sandbox() -> Outcome {
 /// Writes a register store that lives in its client, whose `cas` is the given answer.
 fn register_with_cas(lab: &Lab, cas: &str) {
     let client = format!(
-        r#"import json, sys
-data = {{}}
+        r#"import json, pathlib, sys
 for line in sys.stdin:
     call, answer = json.loads(line), {{"type": "ok"}}
+    file = pathlib.Path(__file__).with_name(sys.argv[1] + "-" + str(call["key"]))
     if call["f"] == "cas":
         answer = {cas}
     elif call["f"] == "write":
-        data[call["key"]] = call["value"]
+        file.write_text(str(call["value"]))
     else:
-        answer["value"] = data.get(call["key"])
+        answer["value"] = int(file.read_text()) if file.exists() else None
     print(json.dumps({{"id": call["id"], **answer}}), flush=True)
 "#
     );
     let target = "nodes = 1\nworkloads = ['register']\npromises.register = ['read-your-writes']
-client.command = ['python3', '{dir}/client.py']\nprocess = [{ command = ['sleep', '86400'] }]";
+client.command = ['python3', '{dir}/client.py', '{run}']\nprocess = [{ command = ['sleep', '86400'] }]";
     fs::write(lab.path("client.py"), client).unwrap();
     fs::write(lab.path("t.toml"), target).unwrap();
 }

@@ -62,7 +62,7 @@ fn lab_with_store() -> Result<Lab, Skipped> {
 /// The symptoms of a run with one kill, as JSON.
 fn symptoms(flaw: &str, workload: &str) -> Result<String, Skipped> {
     let lab = lab_with_store()?;
-    // The final reads leave out the first keys only after 1,200 calls.
+    // The load moves on from its first keys only after 1,200 calls.
     let rate = if flaw == "forgets" { "--rate=400" } else { "--rate=60" };
     let flaw = format!("--with=flaw={flaw}");
     let run = lab.run(&[KILL, &["--workload", workload, &flaw, rate]].concat());

@@ -27,6 +27,8 @@ mod containers;
 mod disks;
 #[cfg(target_os = "linux")]
 mod drafts;
+#[cfg(target_os = "linux")]
+mod ending;
 mod engines;
 #[cfg(target_os = "linux")]
 mod extending;
@@ -169,6 +171,7 @@ fn main() -> std::process::ExitCode {
         virtual_time::TESTS,
         compare::TESTS,
         disks::TESTS,
+        ending::TESTS,
         engines::TESTS,
         shrink::TESTS,
         released::TESTS,

@@ -369,10 +369,12 @@ fn released_simulations_repeat_exactly() -> Outcome {
     let run = run_of(&version(&lab, "b2d7c7a"), "raft-set");
     assert_code(&lab.faultbench(&["replay", text(&run)]), 0);
     let history = |run: &Path| fs::read_to_string(run.join("history.jsonl")).unwrap();
-    // That version made no final updates.
-    let replayed = history(&lab.latest());
-    let added = replayed.strip_prefix(&history(&run)).unwrap();
-    assert!(added.lines().next().unwrap().contains("final-updates"));
+    // That version had another ending.
+    let until_ending = |run: &Path| Some(history(run).split_once("final-reads")?.0.to_owned());
+    assert_eq!(
+        until_ending(&lab.latest()).unwrap(),
+        until_ending(&run).unwrap()
+    );
     Ok(())
 }
 

@@ -159,7 +159,8 @@ fn roles_start_in_order_and_only_health_is_checked() -> Outcome {
     );
     assert!(run.stdout.contains("That is all"), "{run}");
     let order = fs::read_to_string(lab.path("order")).unwrap();
-    assert_eq!(order, "db\nmigrate\nweb\ndb\n");
+    // The first start, the fault, and the final restart.
+    assert_eq!(order, ["db\nmigrate\nweb\n", "db\n", "db\nweb\n"].concat());
     Ok(())
 }
 

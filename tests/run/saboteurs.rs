@@ -4,6 +4,7 @@
 //! Backends with real processes take seconds per cell, so they run only a sample of their cells.
 //! Set `FAULTBENCH_FULL_MATRIX=1` to run all of them.
 
+mod dropped;
 mod objects;
 pub mod programs;
 mod series;
@@ -22,13 +23,14 @@ use crate::hosts::site::{NSENTER, Site};
 use crate::lab::{Lab, THIS_PROGRAM};
 use crate::trials::{Outcome, Skipped, Test, skip, tests};
 use programs::{FLAG, STRUCK};
-use store::{Answer, GOOD_START, HONEST, Node, WAYS};
+use store::{Answer, DROPS_ONE, GOOD_START, HONEST, Node, WAYS};
 
 pub const TESTS: &[Test] = tests![
     simulation => passes(&SIMULATION),
     every_backend_has_a_row,
     repeats_lose_elements_whatever_the_length_of_the_queue,
     [slow]
+    no_dropped_update_passes => dropped::none_passes(),
     local => passes(&LOCAL),
     guest_kernel => passes(&GUEST_KERNEL),
     suites => suites::none_passes(),
@@ -41,20 +43,21 @@ pub const TESTS: &[Test] = tests![
 /// The cells in which a saboteur strikes and may pass, as `(ways, workloads, reason)`.
 const EXEMPTIONS: &[(&[&str], &[&str], &str)] = &[
     (
-        &["loses-the-tail", "loses-on-one-replica", "applies-twice"],
-        &["bank"],
-        "`bank` promises only a constant total, which a lost or repeated transfer keeps",
+        &["applies-twice"],
+        &["monotonic"],
+        "`monotonic` promises only that no increment is lost, and that reads never decrease",
     ),
     (
-        &["loses-the-tail", "loses-on-one-replica", "applies-twice"],
-        &["monotonic"],
-        "`monotonic` promises only that a client's reads never decrease",
+        &[DROPS_ONE],
+        &["sessions", "lock"],
+        "another client's earlier write may win, and a lock may be declined",
     ),
     (
         &[
             "answers-constants",
             "loses-the-tail",
             "loses-on-one-replica",
+            DROPS_ONE,
         ],
         &["breaker"],
         "`breaker` never reads what it writes",
@@ -122,10 +125,8 @@ const SIMULATION: Row = Row {
     threads: 1,
     run: |cell| {
         let options = options(cell);
-        Ok(simulated::run(
-            cell,
-            &options.each_ref().map(String::as_str),
-        ))
+        let options = options.each_ref().map(String::as_str);
+        Ok(simulated::run(cell, &options, 1).0)
     },
 };
 
@@ -153,7 +154,9 @@ const LOCAL: Row = Row {
             .map(|kind| kind.name)
             .collect()
     },
-    is_sampled: |cell| !embedded().contains(&cell.workload) && cell.is_on_diagonal(),
+    is_sampled: |cell| {
+        !embedded().contains(&cell.workload) && (cell.is_on_diagonal() || cell.way == DROPS_ONE)
+    },
     threads: 8,
     run: |cell| Ok(on_this_machine(&Lab::new()?, cell, &[])),
 };

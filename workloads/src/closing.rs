@@ -86,7 +86,6 @@ impl Call {
 
     /// The reads of the keys that this update changes. Empty for a read, and for an update of data
     /// that the workload's final reads show as a whole.
-    #[doc(hidden)]
     pub fn reads_back(&self) -> Vec<Call> {
         let read_of = |step: &Step| match *step {
             Step::Append { key, .. } => Some(Step::Read { key }),

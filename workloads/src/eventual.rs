@@ -1,22 +1,25 @@
-//! Plain writes and reads for a store whose reads may lag. They take the place of the calls of
+//! Plain writes, deletes and reads for a store whose reads may lag. They take the place of the calls of
 //! `register`, `last-write` and `key-value`.
 //!
 //! Only the final reads can show a loss, and an overwrite would hide it. So two keys in three are
 //! written once, and all are read at the end. The third gets writes that contend, which the
-//! replicas must put into the same order.
+//! replicas must put into the same order. In `key-value`, one key in six is deleted for good.
 
+use faultbench_checkers::check::durability::Key;
 use faultbench_checkers::eventual;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;
-use crate::key_value::{self, KEY_START, KeyValueCall, Payload};
+use crate::key_value::{self, KEY_START, KeyValueCall, KeyValues, Payload};
 use crate::workload::{Claim, Workload};
 
 const CALLS_PER_GROUP: u64 = 8;
 const KEYS_PER_GROUP: u64 = 3;
 /// A call goes back by at most so many groups of keys.
 const GROUPS_BACK_MAX: u64 = 16;
+/// A key is deleted so many groups after its write, which most replicas then have.
+const DELETE_GROUPS_BACK: u64 = 4;
 /// No load reaches this key.
 const FRESH_KEY_MIN: u64 = 1_000_000_000;
 
@@ -55,6 +58,11 @@ impl Eventual {
     }
 }
 
+fn delete(key: u64) -> Call {
+    let key = format!("{KEY_START}{key}");
+    KeyValueCall::Delete { key }.into()
+}
+
 impl Workload for Eventual {
     fn call(&self, n: u64) -> BoxedStrategy<Call> {
         let (calls, group) = (*self, n / CALLS_PER_GROUP);
@@ -65,6 +73,9 @@ impl Workload for Eventual {
             2 | 3 => Just(calls.write(key(group, 2), n)).boxed(),
             5 => Just(calls.write(key(group, 1), n)).boxed(),
             7 => (recent.prop_map(move |group| calls.write(key(group, 2), n))).boxed(),
+            6 if self.has_strings && group >= DELETE_GROUPS_BACK && group.is_multiple_of(2) => {
+                Just(delete(key(group - DELETE_GROUPS_BACK, 1))).boxed()
+            }
             _ => (recent, 0..KEYS_PER_GROUP)
                 .prop_map(move |(group, nth)| calls.read(key(group, nth)))
                 .boxed(),
@@ -72,16 +83,19 @@ impl Workload for Eventual {
     }
 
     fn examples(&self) -> Vec<Call> {
-        vec![self.write(0, 0), self.probe()]
+        let mut calls = vec![self.write(0, 0), self.probe()];
+        if self.has_strings {
+            calls.extend([self.write(1, 1), delete(1)]);
+        }
+        calls
     }
 
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        let keys = 0..(issued / CALLS_PER_GROUP + 1) * KEYS_PER_GROUP;
-        keys.map(|key| self.read(key)).collect()
-    }
-
-    fn all_reads(&self, issued: u64) -> Vec<Call> {
-        self.final_reads(issued)
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        if self.has_strings {
+            KeyValues.read_of(key)
+        } else {
+            Some(Call::Read { key: key.number()? })
+        }
     }
 
     fn converges(&self) -> bool {
@@ -114,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_is_read_at_the_end_and_no_four_writes_in_a_row_are_all_overwritten() {
+    fn no_five_updates_in_a_row_are_all_overwritten() {
         for name in ["register", key_value::NAME] {
             let (workload, runner) = (
                 Eventual::instead_of(name).unwrap(),
@@ -123,10 +137,8 @@ mod tests {
             let calls = (0..403).map(|n| workload.call(n).new_tree(runner).unwrap().current());
             let writes =
                 Vec::from_iter(calls.filter(|call| !call.is_read()).map(|call| call.key()));
-            let read = Vec::from_iter(workload.final_reads(403).iter().map(Call::key));
-            assert!(writes.iter().all(|key| read.contains(key)));
-            let is_alone = |key| writes.iter().filter(|other| *other == key).count() == 1;
-            assert!(writes.windows(4).all(|keys| keys.iter().any(is_alone)));
+            let is_last = |at: usize| !writes[at + 1..].contains(&writes[at]);
+            assert!((5..writes.len()).all(|end| (end - 5..end).any(is_last)));
         }
     }
 }

@@ -5,6 +5,7 @@
 //! groups, by a distance of any magnitude. So keys are read shortly before and after the end of
 //! their lifetime, and long after their delete, whatever the rate.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
@@ -18,7 +19,8 @@ pub const NAME: &str = "key-value";
 pub const TTL_S_MAX: u32 = 3;
 
 /// The keys of a group end in these. A store that cuts, folds or decodes keys confuses some of
-/// them. It may refuse the last ones, so no call that has to succeed uses those.
+/// them. It may refuse the last ones, so a call that has to succeed uses one only
+/// if the store has acknowledged an update of it.
 const ENDINGS: [&str; 8] = [
     "a",
     "A",
@@ -36,9 +38,6 @@ const CALLS_PER_GROUP: u64 = CALLS_PER_KEY * ENDINGS.len() as u64;
 /// After so many groups, the first is used again. That bounds the store's data.
 const GROUPS: u64 = 512;
 const GROUPS_PER_SCAN_MAX: u64 = 4;
-/// At the end, so many of the first and of the last groups are also read key by key, since scans
-/// are optional. A fault may have spoiled the lifetimes of the last ones.
-const FINAL_GROUPS: u64 = 3;
 /// One call in so many writes more than 64 KiB, which chance alone would rarely do.
 const CALLS_PER_LARGE_VALUE: u64 = 4 * CALLS_PER_GROUP;
 
@@ -162,17 +161,18 @@ impl Workload for KeyValues {
 
     fn final_reads(&self, issued: u64) -> Vec<Call> {
         let used = issued.div_ceil(CALLS_PER_GROUP).max(1);
-        let mut reads = Vec::new();
-        let last = used.saturating_sub(FINAL_GROUPS);
-        for group in (0..last.min(FINAL_GROUPS)).chain(last..used) {
-            let keys = ENDINGS[..PLAIN_ENDINGS]
-                .iter()
-                .map(|it| key(group % GROUPS, it));
-            reads.extend(keys.map(|key| Call::from(KeyValueCall::Read { key })));
-        }
         let firsts = (0..used.min(GROUPS)).step_by(GROUPS_PER_SCAN_MAX as usize);
-        reads.extend(firsts.map(scan_from));
-        reads
+        [self.probe()]
+            .into_iter()
+            .chain(firsts.map(scan_from))
+            .collect()
+    }
+
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        let Key::Text(key) = key.clone() else {
+            return None;
+        };
+        Some(KeyValueCall::Read { key }.into())
     }
 
     fn revision(&self, n: u64) -> Vec<Call> {

@@ -8,6 +8,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -121,10 +122,8 @@ impl Workload for Mixes {
         crate::register::Registers::default().examples()
     }
 
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        let last = newest(issued.saturating_sub(1));
-        let keys = (0..KEYS).chain([last]);
-        keys.map(|key| Call::Read { key }).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn probe(&self) -> Call {

@@ -5,6 +5,7 @@
 //! violation. Values are unique, so each read identifies the write W that it observed. The read is
 //! a violation if another successful write to the key started after W was acknowledged.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -38,8 +39,8 @@ impl Workload for LastWrite {
         vec![Call::Write { key: 0, value: 1 }, Call::Read { key: 0 }]
     }
 
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        (0..self.keys).map(|key| Call::Read { key }).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn probe(&self) -> Call {

@@ -3,6 +3,7 @@
 //! Based on Jepsen's `monotonic` tests. A read may be stale, for example after a failover, but it
 //! must not return less than the same client's previous read.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -31,8 +32,8 @@ impl Workload for Growing {
         vec![Call::Inc { key: 0 }, read.clone(), read]
     }
 
-    fn final_reads(&self, _issued: u64) -> Vec<Call> {
-        (0..KEYS).map(|key| Call::Read { key }).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn probe(&self) -> Call {

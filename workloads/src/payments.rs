@@ -4,6 +4,7 @@
 //! An account receives the amounts 1, 10, 100 and so on, each once. So each digit of its balance
 //! counts how often one payment was applied.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -41,10 +42,8 @@ impl Workload for Payments {
         vec![Call::Pay { key: 0, amount: 1 }, self.probe()]
     }
 
-    /// Every account is read, so that no payment goes unchecked.
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        let last = issued.saturating_sub(1) / CALLS_PER_ACCOUNT;
-        (0..=last as i64).map(|key| Call::Read { key }).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn final_updates(&self, n: u64) -> Vec<Call> {

@@ -4,6 +4,7 @@
 //! transaction inserts into the scanned range. An absence proves most while nobody has deleted the
 //! key, so the workload moves on to fresh keys often.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -20,8 +21,8 @@ const TXNS_PER_GENERATION: u64 = 24;
 /// The maximum number of steps per transaction.
 const STEPS_MAX: i64 = 4;
 
-/// The maximum number of scans that read the whole table at the end.
-const FINAL_SCANS_MAX: u64 = 64;
+/// Each scan at the end of a run covers so many keys.
+const KEYS_PER_FINAL_SCAN: i64 = 8 * ACTIVE_KEYS;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Ranges;
@@ -74,12 +75,9 @@ impl Workload for Ranges {
         vec![Call::Txn { ops }]
     }
 
-    /// Scans every generation, because the last writes to each were seldom read.
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        let generations = issued.div_ceil(TXNS_PER_GENERATION).max(1);
-        let keys = generations.div_ceil(FINAL_SCANS_MAX) as i64 * ACTIVE_KEYS;
-        let firsts = (0..generations as i64 * ACTIVE_KEYS).step_by(keys as usize);
-        firsts.map(|first| scan(first, keys)).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        let key = key.number()?;
+        Some(scan(key - key % KEYS_PER_FINAL_SCAN, KEYS_PER_FINAL_SCAN))
     }
 
     /// Deletes a third of the oldest keys for good, and overwrites another third.

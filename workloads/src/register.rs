@@ -5,6 +5,7 @@
 //! are unambiguous and checking takes polynomial time (Gibbons & Korach, *Testing Shared Memories*,
 //! 1997).
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -66,12 +67,8 @@ impl Workload for Registers {
         vec![Call::Write { key: 0, value: 1 }, cas, Call::Read { key: 0 }]
     }
 
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        // Read only the latest keys. Earlier keys were already read many times.
-        let first = self.keys_from(issued.saturating_sub(1));
-        (first..first + self.active_keys as i64)
-            .map(|key| Call::Read { key })
-            .collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn probe(&self) -> Call {

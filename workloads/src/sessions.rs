@@ -4,6 +4,7 @@
 //! The guarantees are read-your-writes, monotonic reads, monotonic writes and writes-follow-reads.
 //! Most of these guarantees hold trivially for a client that stays on one node.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
@@ -50,10 +51,8 @@ impl Workload for Sessions {
         vec![Call::Write { key: 0, value: 1 }, Call::Read { key: 0 }]
     }
 
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        let first = self.keys_from(issued.saturating_sub(1));
-        let keys = first..first + self.active_keys;
-        keys.map(|key| Call::Read { key }).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(Call::Read { key: key.number()? })
     }
 
     fn probe(&self) -> Call {

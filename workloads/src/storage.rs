@@ -92,7 +92,7 @@ impl Workload for Storage {
             .collect()
     }
 
-    fn all_reads(&self, _: u64) -> Vec<Call> {
+    fn other_reads(&self) -> Vec<Call> {
         let part = |from| StorageCall::Scan {
             from,
             to: from + KEYS / 4,
@@ -100,10 +100,7 @@ impl Workload for Storage {
         let others = (0..KEYS)
             .map(StorageCall::Get)
             .chain([1, KEYS / 2 + 1].map(part));
-        [self.probe()]
-            .into_iter()
-            .chain(others.map(Call::from))
-            .collect()
+        others.map(Call::from).collect()
     }
 
     /// Of each eight keys, it overwrites one, deletes one for good, and has one come and go. The

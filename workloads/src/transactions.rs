@@ -4,6 +4,7 @@
 //! list records the order of its appends, so reads reveal the dependencies between transactions. A
 //! register reveals only its last value, but is useful for stores that have no lists.
 
+use faultbench_checkers::check::durability::Key;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
@@ -80,11 +81,8 @@ impl Workload for Transactions {
         vec![Call::Txn { ops }]
     }
 
-    fn final_reads(&self, issued: u64) -> Vec<Call> {
-        // Read only the current and previous active keys. Older keys were read many times.
-        let end = self.keys_from(issued.saturating_sub(1)) + self.active_keys;
-        let begin = (end - 2 * self.active_keys).max(0);
-        (begin..end).map(|key| self.read_alone(key)).collect()
+    fn read_of(&self, key: &Key) -> Option<Call> {
+        Some(self.read_alone(key.number()?))
     }
 
     fn probe(&self) -> Call {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use faultbench_checkers::check::durability::Key;
 use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;
@@ -108,21 +109,20 @@ pub trait Workload: Sync + Send {
     /// Calls of each kind, enough for a verdict, and ordered so that every call can succeed.
     fn examples(&self) -> Vec<Call>;
 
-    /// The calls to send to every node after healing. `issued` counts the calls of the load phase.
-    /// The default is the probe.
+    /// The reads that end every run, whichever keys it has updated. `issued` counts the calls of
+    /// the load phase. The default is the probe.
     fn final_reads(&self, _issued: u64) -> Vec<Call> {
         vec![self.probe()]
     }
 
-    /// Reads the old data too, and in every way that the workload has. The default is the final
-    /// reads of several moments of the load.
-    fn all_reads(&self, issued: u64) -> Vec<Call> {
-        let moments = (0..=READ_MOMENTS).map(|it| issued * it / READ_MOMENTS);
-        let mut reads = Vec::new();
-        for read in moments.flat_map(|it| self.final_reads(it)) {
-            reads.extend((!reads.contains(&read)).then_some(read));
-        }
-        reads
+    /// The read that shows an updated key. `None` if the final reads show all data.
+    fn read_of(&self, _key: &Key) -> Option<Call> {
+        None
+    }
+
+    /// Reads that show the same data again, in the other ways that the workload has.
+    fn other_reads(&self) -> Vec<Call> {
+        Vec::new()
     }
 
     /// Overwrites and deletes old data, as far as the workload can. Each round takes the numbers
@@ -202,7 +202,6 @@ pub trait Workload: Sync + Send {
 
 /// See [`Workload::revision`]. Under stress settings, two revisions can fill a segment of a log.
 pub const NUMBERS_PER_REVISION: u64 = 16;
-const READ_MOMENTS: u64 = 8;
 const RATE_PER_S: u32 = 400;
 const CLIENTS_PER_SERVER: usize = 2;
 const OP_TIMEOUT: Duration = Duration::from_secs(1);

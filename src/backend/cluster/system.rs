@@ -10,7 +10,9 @@ use super::nodes::Nodes;
 use super::{Cluster, log, network};
 use crate::runner::checks::CheckRules;
 use crate::runner::client::spare_keys::SpareKeys;
-use crate::runner::client::{Client, CpuUse, MaintainedBy, Mistake, Refusals, System, TestRun};
+use crate::runner::client::{
+    Client, CpuUse, EndingRules, MaintainedBy, Mistake, Refusals, System, TestRun,
+};
 use crate::runner::demands::Desk;
 use crate::runner::sdk::Inbox;
 use crate::targets::description::{ClientKind, Probe};
@@ -76,6 +78,10 @@ impl System for Cluster {
 
     fn supports(&self, call: &Call) -> bool {
         self.target.description.supports(call)
+    }
+
+    fn ending_rules(&self) -> EndingRules {
+        self.target.description.ending_rules()
     }
 
     fn may_lose_writes(&self) -> bool {

@@ -24,6 +24,7 @@ use crate::faults::testbed::{
 };
 use crate::host::files::unshare::unshare;
 use crate::targets::Target;
+use crate::targets::description::role::Stage;
 use crate::targets::location::ClientLocation;
 use crate::targets::template::Template;
 use crate::text::shell::Output;
@@ -256,6 +257,20 @@ impl Restarts for Cluster {
         state.is_joining = mode == StartMode::Joining;
         drop(state);
         self.release(node)
+    }
+
+    fn starts_after(&self, node: NodeId) -> Vec<(NodeId, bool)> {
+        let kind = self.target.description.layout.get(node.0);
+        let mut earlier = Vec::new();
+        for &(other, stage) in kind.iter().flat_map(|it| &it.after) {
+            if self.topology.check(other).is_ok() {
+                earlier.push((other, stage >= Stage::Ready));
+            } else {
+                // A role with `once` does not run again, but what it has waited for does.
+                earlier.extend(self.starts_after(other));
+            }
+        }
+        earlier
     }
 
     fn until_serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {

@@ -13,9 +13,10 @@ use crate::backend::cluster::Cluster;
 use crate::faults::testbed::{CustomFaults, FaultStep};
 use crate::plan::Setting;
 use crate::runner::client::{Client, System};
-use crate::runner::convergence::{POLL_PAUSE, Writes};
-use crate::runner::sequel::maintenance::MAINTENANCE_PAUSE;
-use crate::runner::sequel::{LAG_MAX, Step, reads_after};
+use crate::runner::ending::POLL_PAUSE;
+use crate::runner::ending::maintenance::MAINTENANCE_PAUSE;
+use crate::runner::sequel::Step;
+use crate::runner::written::{Extent, Written};
 use crate::targets::library::Library;
 use crate::text::pattern;
 use crate::topology::node::NodeId;
@@ -29,6 +30,16 @@ pub enum Unserved {
     Malformed(String),
 }
 
+/// What a session does once its node has started.
+pub struct Script {
+    /// How much is read after each start.
+    pub extent: Extent,
+    /// The reads of a grammar.
+    pub dumps: Option<Vec<Call>>,
+    /// They follow the first reads.
+    pub steps: Vec<Step>,
+}
+
 pub struct Session<'a> {
     cluster: &'a Cluster,
     client: Box<dyn Client>,
@@ -38,10 +49,11 @@ pub struct Session<'a> {
     within: Duration,
     /// No call has followed the last restart. A library fails the first, to show it to the checker.
     is_restarted: bool,
-    /// After each start, the store gets time to apply what it has recovered.
-    pub is_patient: bool,
-    /// That time is the whole deadline, if its reads need it.
-    converges: bool,
+    /// After each start, the store gets the recovery deadline to apply what it has recovered.
+    is_patient: bool,
+    /// It has seen the first `seen` events of the story.
+    written: Written,
+    seen: usize,
     /// The words of the refusals that a library has not taken back in an earlier session. To wait
     /// for each again would cost a deadline for every state that has the same damage.
     lasting: &'a mut BTreeSet<String>,
@@ -52,6 +64,7 @@ impl<'a> Session<'a> {
         cluster: &'a Cluster,
         setting: &Setting,
         story: &Story,
+        is_patient: bool,
         lasting: &'a mut BTreeSet<String>,
     ) -> Session<'a> {
         Session {
@@ -64,8 +77,9 @@ impl<'a> Session<'a> {
             },
             within: setting.recovery_deadline(),
             is_restarted: false,
-            is_patient: false,
-            converges: setting.eventual().is_some(),
+            is_patient,
+            written: Written::of(Some(setting).filter(|_| is_patient), story.ops()),
+            seen: story.ops().count(),
             lasting,
         }
     }
@@ -82,7 +96,7 @@ impl<'a> Session<'a> {
     pub async fn serve(
         &mut self,
         workload: &dyn Workload,
-        steps: &[Step],
+        script: &Script,
     ) -> Result<Instant, Unserved> {
         self.story.enter(Phase::Recover);
         // This shows the crash to the checker of a buffered engine.
@@ -94,45 +108,67 @@ impl<'a> Session<'a> {
             .await
             .map_err(Unserved::NotReady)?;
         self.story.enter(Phase::FinalReads);
+        self.read(workload, script).await?;
         let mut updated = Instant::now();
-        for (at, step) in steps.iter().enumerate() {
-            let is_read = matches!(step, Step::Read(_) | Step::ReadBack(_));
-            self.like.is_final = is_read && workload.converges();
+        for step in &script.steps {
             match step {
-                Step::Recovered => {
-                    if self.is_patient && self.converges {
-                        self.converge(&reads_after(&steps[at..])).await?;
-                    } else if self.is_patient {
-                        self.call(&workload.probe()).await?;
-                        sleep(LAG_MAX).await;
-                    }
-                    self.story.note_recovery();
-                }
-                Step::Read(call) | Step::ReadBack(call) | Step::Update(call) => {
-                    self.call(call).await?
-                }
+                Step::Call(call) => self.call(call).await?,
                 Step::Updated => updated = Instant::now(),
                 Step::Maintain(name) => self.maintain(name).await?,
-                Step::Restart => self.restart().await?,
+                Step::Restart => {
+                    self.restart().await?;
+                    self.read(workload, script).await?;
+                }
             }
         }
         Ok(updated)
     }
 
+    /// Reads everything, after a start.
+    async fn read(&mut self, workload: &dyn Workload, script: &Script) -> Result<(), Unserved> {
+        self.has_lagged();
+        let mut reads = (self.written).reads(workload, self.story.issued(), script.extent);
+        if let Some(dumps) = &script.dumps {
+            reads.clone_from(dumps);
+        }
+        if self.is_patient {
+            self.converge(&reads).await?;
+        }
+        self.story.note_recovery(true);
+        self.like.is_final = workload.converges();
+        for read in &reads {
+            self.call(read).await?;
+        }
+        self.like.is_final = false;
+        Ok(())
+    }
+
     /// Repeats each read until it is up to date, or the time is up.
     async fn converge(&mut self, reads: &[Call]) -> Result<(), Unserved> {
-        let (began, writes) = (Instant::now(), Writes::of(self.story.ops()));
+        let began = Instant::now();
+        self.story.note_recovery(false);
+        self.has_lagged();
+        self.written.owe_updates_before(Some(i64::MAX));
         for read in reads {
             while !self.is_over(began) {
                 self.call(read).await?;
-                let answer = self.story.ops().last().and_then(|op| op.value.as_int());
-                if writes.are_settled(read, &[answer]) {
+                if !self.has_lagged() {
                     break;
                 }
                 sleep(POLL_PAUSE).await;
             }
         }
         Ok(())
+    }
+
+    /// Catches up with the story. Returns true if its last event is a read that lags.
+    fn has_lagged(&mut self) -> bool {
+        let mut has_lagged = false;
+        for op in self.story.ops().skip(self.seen) {
+            has_lagged = self.written.take(op);
+            self.seen += 1;
+        }
+        has_lagged
     }
 
     /// A server may refuse while it is doing such work of its own accord.

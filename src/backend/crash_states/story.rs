@@ -325,7 +325,7 @@ impl Story {
     }
 
     /// Those of the calls that it has made with success.
-    pub fn acknowledged(&self, mut calls: Vec<Call>) -> Vec<Call> {
+    fn acknowledged(&self, mut calls: Vec<Call>) -> Vec<Call> {
         let mut open = BTreeMap::new();
         let mut acknowledged = HashSet::new();
         for op in self.ops().take_while(|_| !calls.is_empty()) {
@@ -403,12 +403,13 @@ impl Story {
         self.restarts_ns.push(self.time_ns(Instant::now()));
     }
 
-    pub fn note_recovery(&mut self) {
+    /// From now on, reads must show all that was acknowledged, or else they may lag.
+    pub fn note_recovery(&mut self, is_complete: bool) {
         let now_ns = self.time_ns(Instant::now());
         let op = event(
             Process::Named(HARNESS.into()),
             RECOVERED,
-            Value::Int(now_ns),
+            if is_complete { Value::Int(now_ns) } else { Value::Nil },
         );
         self.push(op, now_ns);
     }

@@ -12,7 +12,7 @@ use faultbench_workloads::Workload;
 use faultbench_workloads::grammar::{Generator, GrammarCall};
 
 use super::Recording;
-use super::session::{Session, Unserved};
+use super::session::{Script, Session, Unserved};
 use super::snapshot::Snapshot;
 use super::story::Story;
 use crate::backend::cluster::{Cluster, Deployment, Ending};
@@ -21,7 +21,8 @@ use crate::backend::log_watch::LogWatch;
 use crate::host::disk::Trace;
 use crate::host::scratch::{SCRATCH_BYTES_MAX, Scratch};
 use crate::runner::overload::CpuMeter;
-use crate::runner::sequel::{Sequel, Step, may_lag};
+use crate::runner::sequel::{Sequel, Step};
+use crate::runner::written::Extent;
 use crate::runner::{RunFacts, Taken};
 use crate::targets::library::{Library, Sent};
 use crate::text::names::{Name, intern};
@@ -249,7 +250,7 @@ impl<'a> Trials<'a> {
         let mut tried = self.on(node, snapshot, story, depth, false).await?;
         if matches!(&tried, Tried::Failed(it) if matches!(it.problem, Problem::Violation))
             && self.of.cluster.library().is_none()
-            && may_lag(&self.of.plan.setting)
+            && self.of.plan.setting.lets_reads_lag()
         {
             let node = self.new_nodes(depth == Depth::Recorded)?;
             tried = self.on(node, snapshot, story, depth, true).await?;
@@ -266,36 +267,33 @@ impl<'a> Trials<'a> {
         Ok(tried)
     }
 
-    fn steps(&self, story: &Story, depth: Depth) -> Vec<Step> {
-        let mut sequel = Sequel {
+    fn script(&self, story: &Story, depth: Depth) -> Script {
+        let sequel = Sequel {
             workload: &*self.workload,
-            issued: story.issued(),
             planned: self.planned,
             earlier: story.crashes.len() as u64,
-            earlier_updates: Vec::new(),
             maintenance: &self.maintenance,
             reopens_first: depth != Depth::Sequel,
         };
-        let rounds = (0..sequel.earlier).flat_map(|earlier| [(earlier, 0), (earlier, 1)]);
-        let mut updates = Vec::from_iter(rounds.flat_map(|(of, round)| sequel.revision(of, round)));
-        updates.retain(|update| !update.reads_back().is_empty());
-        sequel.earlier_updates = story.acknowledged(updates);
+        let dumps = self.generator.as_ref().map(|generator| {
+            let dump = |group| GrammarCall::Dump(generator.dump(group, &generator.remembered()));
+            story
+                .groups()
+                .into_iter()
+                .map(|it| dump(it).into())
+                .collect()
+        });
         let steps = match depth {
-            Depth::Plain => sequel.reading(self.workload.final_reads(sequel.issued), &[]),
-            Depth::Reads => sequel.reads(),
-            Depth::Sequel | Depth::Reopened | Depth::Recorded => sequel.steps(),
+            Depth::Plain | Depth::Reads => Vec::new(),
+            Depth::Sequel | Depth::Reopened | Depth::Recorded => {
+                [sequel.steps(), vec![Step::Restart]].concat()
+            }
         };
-        let Some(generator) = &self.generator else {
-            return steps;
-        };
-        let dump = |group| {
-            Step::Read(GrammarCall::Dump(generator.dump(group, &generator.remembered())).into())
-        };
-        let dumps = Vec::from_iter(story.groups().into_iter().map(dump));
-        steps
-            .into_iter()
-            .flat_map(|it| if matches!(it, Step::Read(_)) { dumps.clone() } else { vec![it] })
-            .collect()
+        Script {
+            extent: if depth == Depth::Plain { Extent::All } else { Extent::EveryWay },
+            dumps,
+            steps,
+        }
     }
 
     /// Fails if the store cannot even start without data here, as when it needs `O_DIRECT`.
@@ -335,16 +333,21 @@ impl<'a> Trials<'a> {
         if goes_on {
             node.cluster.begin_traces()?;
         }
-        let steps = self.steps(story, depth);
+        let script = self.script(story, depth);
         let setting = &self.of.plan.setting;
         // A failure in a reused process is tried again in a new one.
         let meter =
             (node.states == 1).then(|| CpuMeter::start(&*node.cluster, &setting.topology()));
-        let mut session = Session::new(&node.cluster, setting, story, &mut self.lasting_refusals);
-        session.is_patient = is_patient;
+        let mut session = Session::new(
+            &node.cluster,
+            setting,
+            story,
+            is_patient,
+            &mut self.lasting_refusals,
+        );
         node.watch_logs(session.zero())?;
         let began = Instant::now();
-        let served = session.serve(&*self.workload, &steps).await;
+        let served = session.serve(&*self.workload, &script).await;
         let trace = node.cluster.take_trace(NodeId(0));
         let closed = match &served {
             Ok(_) => session.close().await,

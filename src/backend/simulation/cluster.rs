@@ -20,7 +20,7 @@ use super::wires::Wires;
 use crate::backend::drive::{Deployment, Ending};
 use crate::faults::Needs;
 use crate::plan::Plan;
-use crate::runner::client::{Client, System};
+use crate::runner::client::{Client, EndingRules, System};
 use crate::seed::Seed;
 use crate::targets::embedded::node_status;
 use crate::targets::embedded::session::{Session, Way};
@@ -182,6 +182,14 @@ impl System for Cluster {
 
     fn supports(&self, call: &Call) -> bool {
         self.target.description.supports(call)
+    }
+
+    /// A simulated node says itself whether it has caught up.
+    fn ending_rules(&self) -> EndingRules {
+        EndingRules {
+            may_cut_off: false,
+            ..self.target.description.ending_rules()
+        }
     }
 
     fn settle(&self, within: Duration) -> BoxFuture<'_, Result<(), String>> {

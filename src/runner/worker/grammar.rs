@@ -12,10 +12,10 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{RETRY_PAUSE, Unserved, Worker};
+use crate::runner::RunContext;
 use crate::runner::client::Refusals;
 use crate::runner::groups::{Expected, Groups};
 use crate::runner::queue::Tally;
-use crate::runner::{MUST_SUCCEED_WITHIN, RunContext};
 
 fn advance_clock(context: &RunContext, groups: &Groups, ms: u32) -> Result<(), String> {
     let testbed = context.testbed.as_ref().ok_or("there are no nodes")?;
@@ -55,11 +55,14 @@ pub(in crate::runner) async fn set_up(context: &Arc<RunContext>) -> Result<Optio
             context.workload.probe(),
         );
         let served = worker
-            .call_until_ok(&probe, Instant::now() + MUST_SUCCEED_WITHIN)
+            .call_until_ok(
+                &probe,
+                Instant::now() + context.plan.setting.recovery_deadline(),
+            )
             .await;
         served.map_err(|why| {
             format!(
-                "the first dump did not succeed within {MUST_SUCCEED_WITHIN:?}: {}",
+                "the first dump did not succeed within --recovery-deadline: {}",
                 why.reason()
             )
         })?;

@@ -87,9 +87,19 @@ impl Worker {
     async fn call_in_turn(&mut self, call: &Call, late: &mut LateCalls, tally: &Tally) {
         // An unknown outcome ends the process.
         let process = self.caller.process;
+        // In the final balances, each transfer with an unknown outcome can stand in for a lost one.
+        // So a client that has made one reads instead, until its node answers again.
+        let is_transfer = matches!(call, Call::Transfer { .. }) && !late.is_assigned;
+        if is_transfer && self.is_in_doubt {
+            tally.note_left_out();
+            self.is_in_doubt = self.call(&self.context.workload.probe()).await.is_err();
+            return;
+        }
         self.call_as_planned(call, tally).await;
         if self.caller.process == process {
             late.note_answer();
+        } else {
+            self.is_in_doubt |= is_transfer;
         }
     }
 

@@ -256,7 +256,8 @@ pub const OPTIONS: &[RunOption] = &[
         name: "final-restart",
         short: None,
         takes: Takes::Nothing,
-        help: "After the final reads, restart all nodes at once and read everything back",
+        help: "Restart all nodes at the end and read everything again, even if no fault has \
+               restarted one",
         read: |spec, _| {
             spec.final_restart = true;
             Ok(())

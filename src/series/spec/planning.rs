@@ -356,10 +356,8 @@ impl RunSpec {
     pub(crate) fn why_no_final_restart(&self, target: &Description) -> Option<&'static str> {
         if target.in_memory {
             Some("the store keeps its data only in memory")
-        } else if !target.role.is_empty() {
-            Some("a target with roles has no final restart")
-        } else if self.simulated || target.has_hosts() {
-            Some("a final restart needs real nodes on this machine")
+        } else if target.has_hosts() {
+            Some("a final restart needs nodes on this machine")
         } else {
             None
         }

@@ -7,7 +7,9 @@ use serde::Deserialize;
 use super::{Description, Survives};
 use crate::faults::FAMILIES;
 use crate::faults::request::Request;
+use crate::faults::{KILL, PARTITION};
 use crate::plan::Setting;
+use crate::runner::client::EndingRules;
 use crate::text::{names, typed};
 
 /// A `[[caveat]]` table. A violation in a run that it applies to is shown with its text, and is not
@@ -57,6 +59,15 @@ impl Description {
         self.caveat
             .iter()
             .any(|it| !it.recovers && self.covers(it, family))
+    }
+
+    pub(crate) fn ending_rules(&self) -> EndingRules {
+        let assumed = self.assumed();
+        EndingRules {
+            may_kill_all: !self.in_memory && !self.disclaims(KILL.name),
+            may_cut_off: !self.disclaims(PARTITION.name),
+            orders_writes: assumed.linearizable_writes || assumed.linearizable_keys,
+        }
     }
 
     pub(crate) fn may_lose_writes(&self) -> bool {

@@ -105,6 +105,10 @@ impl Tree {
         old: i64,
         new: i64,
     ) -> Result<Outcome, Problem> {
+        // A refusal rests on this read alone. Nothing has been written yet if it fails.
+        if let Err(problem) = self.catch_up(path).await {
+            return Ok(unavailable(problem.reason()));
+        }
         let held = self.session.get(path).await?;
         let Some(held) = held.filter(|held| number(held) == Ok(old)) else {
             return Ok(declined("the register holds another value"));

@@ -1,4 +1,4 @@
-"""A client whose store is a log that all nodes share. A restart loses the newer half of it.
+"""A client whose store is a log that all nodes share. The first restart loses its newer half.
 
 The flaw begins with that restart, and so after a loss that the caveat excuses.
 """
@@ -31,6 +31,7 @@ def answer(request: Json) -> Json:
         return {"type": "ok"}
     if restart is not None:
         later = [] if (flaw, NODE) == ("freezes", "n2") else lines[restart + 1 :]
+        later = [it for it in later if it != "restart"]
         later = later[::2] if flaw == "drops-some" else later
         kept = restart if (flaw, NODE) == ("diverges", "n2") else restart // 2
         lines = lines[:kept] + later

@@ -47,6 +47,12 @@ impl Objects {
         self.0.entry(key.to_string()).or_default()
     }
 
+    /// The objects without the keys that expire.
+    pub fn lasting(&self) -> Vec<(&String, &Json)> {
+        let expires = |it: &Json| it[0].is_string() && it[1].is_u64();
+        self.0.iter().filter(|(_, it)| !expires(it)).collect()
+    }
+
     /// Returns the result, or `None` if the request is declined. `model` names the checker.
     pub fn apply(&mut self, model: &str, request: &Json) -> Option<Json> {
         let result = match model {

@@ -22,18 +22,23 @@ thread_local! {
     static RUN: RefCell<Option<(Cell, Vec<Json>, bool)>> = const { RefCell::new(None) };
 }
 
-pub fn run(cell: Cell, options: &[&str]) -> Ran {
+/// Also returns a node that has applied the whole log.
+pub fn run(cell: Cell, options: &[&str], seed: u64) -> (Ran, Node) {
     RUN.set(Some((cell, Vec::new(), false)));
-    let plan = faultbench::cli::simulated_plan(options, 1).unwrap();
+    let plan = faultbench::cli::simulated_plan(options, seed).unwrap();
     let store = StoreKind::of::<Simulated>("saboteur");
     let results = Judged::of_store(&store, plan, Limits::default())
         .unwrap()
         .results;
-    Ran {
+    let (_, mut log, has_struck) = RUN.take().unwrap();
+    let mut node = Node::start(0, cell.way, cell.workload, &mut log);
+    node.follow(&log);
+    let ran = Ran {
         code: results.verdict.exit_code.into(),
         output: results.sentence,
-        has_struck: RUN.take().unwrap().2,
-    }
+        has_struck,
+    };
+    (ran, node)
 }
 
 #[derive(Clone)]

@@ -11,7 +11,7 @@ use super::objects::{Objects, is_read};
 pub const HONEST: &str = "honest";
 
 /// The ways to misbehave. The second node is killed and restarted during each run.
-pub const WAYS: [&str; 14] = [
+pub const WAYS: [&str; 15] = [
     "hangs-at-once",
     "hangs-later",
     "read-only-after-restart",
@@ -26,7 +26,11 @@ pub const WAYS: [&str; 14] = [
     "applies-twice",
     "crashes-once",
     "never-rejoins",
+    DROPS_ONE,
 ];
+
+/// It acknowledges one update without applying it. A number after a colon says which one.
+pub const DROPS_ONE: &str = "drops-one-update";
 
 /// How many updates or calls are served correctly by a store that misbehaves later.
 pub const GOOD_START: usize = 20;
@@ -52,6 +56,9 @@ pub struct Node {
     starts: [usize; 2],
     has_crashed: bool,
     calls: usize,
+    /// The updates so far that have changed the data, and the one of them to drop.
+    pub changes: usize,
+    dropped: Option<usize>,
     pub has_struck: bool,
 }
 
@@ -69,11 +76,21 @@ impl Node {
             starts: [0; 2],
             has_crashed: false,
             calls: 0,
+            changes: 0,
+            dropped: way.strip_prefix(DROPS_ONE).map(|it| {
+                it.strip_prefix(':')
+                    .map_or(GOOD_START, |it| it.parse().unwrap())
+            }),
             has_struck: false,
         }
     }
 
-    pub fn serve(&mut self, mut request: Json, log: &mut Vec<Json>) -> Answer {
+    /// Whether it lacks an update that no later one has hidden.
+    pub fn has_lost_data(&self) -> bool {
+        self.shown.lasting() != self.honest.lasting()
+    }
+
+    pub fn follow(&mut self, log: &[Json]) {
         while let Some(entry) = log.get(self.applied) {
             match entry["started"].as_u64() {
                 Some(node) => self.starts[node as usize] += 1,
@@ -82,6 +99,10 @@ impl Node {
             }
             self.applied += 1;
         }
+    }
+
+    pub fn serve(&mut self, mut request: Json, log: &mut Vec<Json>) -> Answer {
+        self.follow(log);
         self.calls += 1;
         if let Some(refusal) = self.refusal(&request) {
             log.extend((refusal == Answer::Crash).then(|| "crashed".into()));
@@ -130,13 +151,20 @@ impl Node {
             _ => 1,
         };
         let honest = self.honest.apply(&self.model, request);
+        // A queue may deliver twice.
+        let stores = !is_read(request)
+            && !matches!(request["f"].as_str(), Some("open" | "dequeue" | "drain"));
+        let is_change = stores && honest.is_some();
+        let times = if is_change && self.dropped == Some(self.changes) { 0 } else { times };
+        self.changes += usize::from(is_change);
         let before = (times == 0).then(|| self.shown.clone());
         let shown = self.shown.apply(&self.model, request);
         if times == 2 {
             self.shown.apply(&self.model, request);
         }
         self.shown = before.unwrap_or_else(|| std::mem::take(&mut self.shown));
-        self.has_struck |= self.shown != self.honest;
+        // A later update may hide a single loss, so that has struck only once an answer shows it.
+        self.has_struck |= self.dropped.is_none() && self.shown != self.honest;
         [honest, shown]
     }
 

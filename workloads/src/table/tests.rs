@@ -123,20 +123,6 @@ fn written_values_are_unique_per_key() {
 }
 
 #[test]
-fn final_reads_of_registers_cover_the_keys_in_use() {
-    let registers = register::Registers::default();
-    let last = registers.ops_per_generation * 3 + 5;
-    let read: Vec<_> = registers
-        .final_reads(last + 1)
-        .iter()
-        .map(|call| call.key())
-        .collect();
-    for call in first_calls(&registers, last + 1).iter().rev().take(4) {
-        assert!(read.contains(&call.key()));
-    }
-}
-
-#[test]
 fn calls_survive_a_plan_file() {
     for kind in WORKLOADS {
         let workload = (kind.build)();

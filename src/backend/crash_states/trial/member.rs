@@ -13,9 +13,9 @@ use crate::backend::crash_states::story::Story;
 use crate::faults::testbed::Processes;
 use crate::plan::Plan;
 use crate::runner::after_crash::{self, Earlier};
-use crate::runner::convergence::Writes;
 use crate::runner::steps::ProblemKind;
 use crate::runner::stop::stop_pair;
+use crate::runner::written::Written;
 use crate::runner::{RunContext, RunFacts, RunInputs, Silent};
 use crate::topology::node::NodeId;
 use crate::verdict::{Cause, Symptom, Verdict, VerdictInputs, judge};
@@ -62,7 +62,7 @@ impl Trials<'_> {
             issued: story.issued(),
             planned: self.planned,
             process: story.free_process(),
-            writes: Writes::of(story.ops()),
+            written: Written::of(Some(&self.of.plan.setting), story.ops()),
             groups: story.groups(),
             published: story.published(&self.of.plan.ops),
         };
@@ -70,7 +70,7 @@ impl Trials<'_> {
         let within = self.of.plan.setting.recovery_deadline();
         let run = async {
             start(&nodes.cluster, snapshot, within).await?;
-            Ok::<_, String>(after_crash::run(&context, &earlier, harmed).await)
+            Ok::<_, String>(after_crash::run(&context, earlier, harmed).await)
         };
         let facts = tokio::select! {
             biased;

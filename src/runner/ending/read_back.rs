@@ -12,10 +12,11 @@ use faultbench_checkers::Value;
 use faultbench_workloads::{Call, Outcome};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::RunContext;
-use super::client::Client;
-use super::steps::{ProblemKind, StepOutcome};
-use super::worker::Worker;
+use crate::runner::RunContext;
+use crate::runner::client::Client;
+use crate::runner::steps::{ProblemKind, StepOutcome};
+use crate::runner::worker::Worker;
+use crate::runner::written::Extent;
 use crate::topology::node::NodeId;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -162,7 +163,8 @@ pub(super) async fn make(context: &Arc<RunContext>, issued: u64, unused: u64) ->
     };
     let mut read_back = ReadBack {
         readers: context.servers().into_iter().map(reader).collect(),
-        old_reads: context.workload.all_reads(issued),
+        old_reads: (context.recorder)
+            .with_written(|it| it.reads(&*context.workload, issued, Extent::All)),
         writer: 0,
         worker: None,
         unused,

@@ -39,12 +39,9 @@ pub(super) enum Maintained {
 
 /// Repeats the maintenance that a node has done during the load, and has failed at its last try. A
 /// fault may explain that try, but not one after the recovery.
-pub(in crate::runner) async fn repeat_failed(context: &RunContext, facts: &mut RunFacts) {
-    let may_refuse = |node| context.disk_report(node).may_refuse_to_run();
-    let (Some(testbed), false) = (
-        context.testbed.as_deref(),
-        context.topology.nodes().any(may_refuse),
-    ) else {
+pub(super) async fn repeat_failed(context: &RunContext, facts: &mut RunFacts) {
+    let (Some(testbed), false) = (context.testbed.as_deref(), context.may_have_refusing_node())
+    else {
         return;
     };
     for name in context.system.maintenance() {
