@@ -6,11 +6,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::dumps;
 use faultbench_workloads::grammar::Dump;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
+use super::groups::REPLICA_PAUSE_MAX;
 use super::worker::Worker;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -21,7 +21,7 @@ pub(super) async fn compare(context: &Arc<RunContext>) {
     };
     let nodes = context.servers().into_iter();
     let mut readers = Vec::from_iter(nodes.map(|node| Worker::new(node, context)));
-    let mut lag = groups.generator.replica_lag();
+    let deadline = context.plan.setting.recovery_deadline();
     for group in groups.with_unknown_outcome() {
         let dump = Dump {
             is_local: true,
@@ -38,18 +38,10 @@ pub(super) async fn compare(context: &Arc<RunContext>) {
                     readers.push(reader);
                 }
             }
-            let ignore = &groups.generator.grammar.ignore;
-            if copies
-                .windows(2)
-                .all(|pair| dumps::nodes_agree(ignore, &pair[0], &pair[1]))
-            {
+            if !groups.must_wait(&Vec::from_iter(&copies), began.elapsed(), deadline) {
                 break;
             }
-            if began.elapsed() >= lag {
-                lag = Duration::ZERO;
-                break;
-            }
-            sleep(RETRY_PAUSE.max(began.elapsed() / 4)).await;
+            sleep((began.elapsed() / 4).clamp(RETRY_PAUSE, REPLICA_PAUSE_MAX)).await;
         }
     }
 }

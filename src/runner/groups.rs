@@ -1,9 +1,10 @@
 //! Follows the key groups of a workload with a grammar: what each has got, and what it has shown.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use faultbench_checkers::Value;
-use faultbench_checkers::dumps::{self, Position};
+use faultbench_checkers::dumps::{self, LastingDifferences, Position};
 use faultbench_workloads::Outcome;
 use faultbench_workloads::grammar::{Dump, Generator, GrammarCall, Group, Operation, Remembered};
 use parking_lot::Mutex;
@@ -14,6 +15,8 @@ use crate::topology::node::NodeId;
 
 /// The Unix time at which the wall clocks are held at first.
 const HELD_AT_NS: i64 = 2_000_000_000_000_000_000;
+/// The longest pause between two dumps of a replica that lags.
+pub(super) const REPLICA_PAUSE_MAX: Duration = Duration::from_secs(1);
 const DUMP_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Groups {
@@ -28,6 +31,11 @@ pub(super) struct Groups {
 struct State {
     groups: BTreeMap<Group, Followed>,
     held_ns: Vec<i64>,
+    /// The first dump of the group that no operation changes.
+    empty: Option<Value>,
+    lasting: LastingDifferences,
+    /// The replicas have had all their time since the latest final dumps began.
+    has_waited: bool,
 }
 
 struct Followed {
@@ -45,6 +53,7 @@ pub(crate) struct Made {
     pub groups: BTreeMap<Group, MadeOnGroup>,
     /// The wall clock's time at first, and after each step. Empty if the clock was not held.
     pub held_ns: Vec<i64>,
+    pub lasting: LastingDifferences,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -151,8 +160,8 @@ impl Groups {
 
     /// Returns the outcome to record.
     pub fn note(&self, node: NodeId, call: &GrammarCall, outcome: Outcome) -> Outcome {
-        let mut state = self.state.lock();
-        let clock_steps = state.clock_steps();
+        let state = &mut *self.state.lock();
+        let (clock_steps, ignore) = (state.clock_steps(), &self.generator.grammar.ignore);
         match (call, &outcome) {
             (GrammarCall::Op(operation), Outcome::Fail(_)) => {
                 if let Some(Followed { made, .. }) = state.groups.get_mut(&operation.group) {
@@ -176,6 +185,11 @@ impl Groups {
                 ));
             }
             (GrammarCall::Dump(dump), Outcome::Ok(Some(responses))) => {
+                let recorded = || call.recorded(responses.clone());
+                if dump.group == Group::EMPTY && self.has_replicas {
+                    let first = state.empty.get_or_insert_with(recorded);
+                    state.lasting.add_fields(ignore, [first, &recorded()]);
+                }
                 if let Some(it) = state
                     .groups
                     .get_mut(&dump.group)
@@ -187,9 +201,9 @@ impl Groups {
                     };
                     if it.made.dumps.last() != Some(&position) {
                         it.made.dumps.push(position);
-                        it.shown = self
-                            .has_replicas
-                            .then(|| (position, call.recorded(responses.clone())));
+                        it.shown = self.has_replicas.then(|| (position, recorded()));
+                    } else if let Some((_, shown)) = it.shown.as_ref().filter(|_| !dump.is_local) {
+                        state.lasting.add_fields(ignore, [shown, &recorded()]);
                     }
                 }
             }
@@ -260,6 +274,27 @@ impl Groups {
         }
     }
 
+    pub fn begin_final_dumps(&self) {
+        self.state.lock().has_waited = false;
+    }
+
+    /// Whether to read again, because these copies differ and their replicas may still catch up.
+    pub fn must_wait(&self, copies: &[&Value], waited: Duration, deadline: Duration) -> bool {
+        let (state, ignore) = (&mut *self.state.lock(), &self.generator.grammar.ignore);
+        let pairs = copies.array_windows();
+        if pairs
+            .clone()
+            .all(|pair| state.lasting.explain(ignore, *pair))
+        {
+            return false;
+        }
+        state.has_waited |= waited >= self.generator.replica_lag(deadline);
+        if state.has_waited {
+            pairs.for_each(|pair| state.lasting.add_all(ignore, *pair));
+        }
+        !state.has_waited
+    }
+
     /// The operations of unknown outcome with their nodes, ready to be sent again. Those of the
     /// newest groups come first.
     pub fn unknown(&self) -> Vec<(NodeId, Operation)> {
@@ -274,13 +309,19 @@ impl Groups {
     }
 
     pub fn take_made(&self) -> Made {
-        let State { groups, held_ns } = std::mem::take(&mut *self.state.lock());
+        let State {
+            groups,
+            held_ns,
+            lasting,
+            ..
+        } = std::mem::take(&mut *self.state.lock());
         Made {
             groups: groups
                 .into_iter()
                 .map(|(group, it)| (group, it.made))
                 .collect(),
             held_ns,
+            lasting,
         }
     }
 }

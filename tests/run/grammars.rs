@@ -264,7 +264,7 @@ fn a_lifetime_under_any_name_and_unit_gives_no_verdict() -> Outcome {
     expect(
         &until_failed(&lab, &[KILLS]),
         2,
-        "vanished on a reference instance",
+        "also changed on a reference instance",
     );
     Ok(())
 }

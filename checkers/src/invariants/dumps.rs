@@ -14,6 +14,7 @@
 //! The harness adds three events: `grammar` with the [`Ignore`] entries and the names of the
 //! planned operations, `clock-step`, and `reference` with a [`Replay`].
 
+mod accepted;
 mod choices;
 mod comparison;
 mod difference;
@@ -32,6 +33,7 @@ mod noise;
 mod orders;
 mod parts;
 mod recorded;
+mod replicas;
 mod responses;
 mod samples;
 mod selections;
@@ -41,7 +43,6 @@ mod texts;
 mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use serde_json::json;
 
@@ -51,9 +52,8 @@ use crate::check::report::{Report, Validity};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
 use comparison::{Compared, Comparison};
-pub use difference::nodes_agree;
 use doubts::Doubt;
-pub use expiry::given_lifetime;
+pub use expiry::{Wait, given_lifetime};
 pub use ignored::{Ignore, Only};
 pub use instance::{Position, Replay};
 use learned::Ignored;
@@ -62,6 +62,7 @@ pub use names::*;
 use noise::Noise;
 use recorded::Recorded;
 pub use recorded::Refusal;
+pub use replicas::LastingDifferences;
 pub use written::is_word;
 
 /// A difference that could be chance counts once this many reference instances have agreed.
@@ -91,8 +92,6 @@ pub struct Suspect {
     pub is_in_response: bool,
     /// Too few groups have shown whether the operations decide the field that differs.
     pub lacks_groups: bool,
-    /// After this time, the group's data may expire although the clocks are not held.
-    pub may_expire_after: Option<Duration>,
 }
 
 fn is_certain(mismatch: &Mismatch<'_>) -> bool {
@@ -144,7 +143,6 @@ impl Dumps {
                 may_be_chance: it.may_be_chance(),
                 may_be_time: it.may_be_time(),
                 lacks_groups: noise.lacks_groups(it),
-                may_expire_after: expiry::time_to_wait(it.group, &self.0),
             })
             .collect();
         for (group, until) in noise.unclear_groups() {
@@ -159,11 +157,15 @@ impl Dumps {
                     may_be_time: false,
                     is_in_response: false,
                     lacks_groups: false,
-                    may_expire_after: None,
                 });
             }
         }
         suspects
+    }
+
+    pub fn waits(&self) -> Vec<Wait> {
+        let found = self.mismatches(&mut Noise::of(&self.0), &Budget::unlimited());
+        expiry::waits(found.unwrap_or_default().0, &self.0)
     }
 
     /// Whether a value was taken for noise, although few groups have shown what it holds.
@@ -194,6 +196,7 @@ impl Dumps {
 
     fn add_findings(&self, report: &mut Report, mut found: Vec<Mismatch<'_>>, noise: &Noise<'_>) {
         let expired = expiry::extract_expired(&mut found, &self.0, &noise.ignored);
+        let changed = expiry::extract_changed(&mut found, &self.0, &noise.ignored);
         let shared = ids::extract_freed(&mut found, &self.0);
         let selected = selections::extract(&mut found, &self.0, &noise.ignored);
         let certain = BTreeSet::from_iter(
@@ -228,6 +231,8 @@ impl Dumps {
         );
         if let Some(request) = expired {
             report.doubt(doubts::about_expiry(request));
+        } else if let Some(read) = changed {
+            report.doubt(doubts::about_time(read));
         } else if let Some(read) = shared {
             report.doubt(ids::about_shared(&read));
         } else if let Some((_, name, path, _)) = selected.first().map(Mismatch::signature) {

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::dumps::{self, Position, Replay};
+use faultbench_checkers::dumps::{LastingDifferences, Position, Replay};
 use faultbench_workloads::grammar::{Dump, Generator, GrammarCall, Group, Operation, Remembered};
 use faultbench_workloads::{Call, Outcome, Workload};
 use futures_util::future::try_join_all;
@@ -32,8 +32,10 @@ const REFUSAL_PAUSE: Duration = Duration::from_millis(10);
 const EXIT_PAUSE: Duration = Duration::from_millis(250);
 /// The final updates of a run are unlikely to reach this number.
 const UNUSED_ROUND: u64 = 99_999;
-/// How long the other nodes get to show what the one with the operations shows.
+/// How long the other nodes get to agree in the places where those of the run did not.
 const COPIES_PATIENCE: Duration = Duration::from_secs(1);
+/// No store lets a part of its data expire within this time.
+const BEFORE_LIFETIMES: Duration = Duration::from_millis(500);
 
 pub(super) struct Replaying {
     pub cluster: Arc<Cluster>,
@@ -250,10 +252,17 @@ impl Replaying {
                 caller.connection.call_once(&call).await;
             }
         }
-        sleep(pause).await;
-        for group in &mut *groups {
-            if group.is_dumped(clock_steps) {
-                caller.dump(group, clock_steps).await?;
+        let pauses: &[_] = if self.task.has_lifetimes && is_last {
+            &[BEFORE_LIFETIMES, pause.saturating_sub(BEFORE_LIFETIMES)]
+        } else {
+            &[pause]
+        };
+        for pause in pauses {
+            sleep(*pause).await;
+            for group in &mut *groups {
+                if group.is_dumped(clock_steps) {
+                    caller.dump(group, clock_steps).await?;
+                }
             }
         }
         if self.task.uses_all_nodes {
@@ -268,7 +277,7 @@ impl Replaying {
 
     /// Leaves out a node that does not show its own copy.
     async fn dump_other_nodes(&self, mut groups: Vec<&mut OnGroup<'_>>, own: NodeId) {
-        let deadline = Instant::now() + COPIES_PATIENCE;
+        let (began, ignore) = (Instant::now(), &self.generator.grammar.ignore);
         groups
             .iter_mut()
             .for_each(|group| group.replay.of_other_nodes.clear());
@@ -283,10 +292,13 @@ impl Replaying {
                 while let Ok(Outcome::Ok(returned)) = timeout(self.within, client.call(&call)).await
                 {
                     let copy = copy.insert(call.ok_value(returned));
-                    let mut expected = group.replay.dumps.last().into_iter();
-                    let ignore = &self.generator.grammar.ignore;
-                    if Instant::now() >= deadline
-                        || expected.all(|(_, dump)| dumps::nodes_agree(ignore, dump, copy))
+                    let agrees = |lasting: &LastingDifferences| {
+                        let mut expected = group.replay.dumps.last().into_iter();
+                        expected.all(|(_, dump)| lasting.explain(ignore, [dump, copy]))
+                    };
+                    if agrees(&LastingDifferences::default())
+                        || began.elapsed() >= COPIES_PATIENCE && agrees(&self.made.lasting)
+                        || began.elapsed() >= self.generator.replica_lag(self.within)
                     {
                         break;
                     }

@@ -123,7 +123,7 @@ impl<'a> Tasks<'a> {
             is_among_last(2)
                 .then(|| self.of_few_groups(checker, &suspects))
                 .flatten()
-                .or_else(|| is_among_last(1).then(|| self.of_lifetimes(&suspects))?)
+                .or_else(|| is_among_last(1).then(|| self.of_lifetimes(checker, &suspects))?)
                 .unwrap_or(task)
         };
         self.given += 1;
@@ -207,21 +207,27 @@ impl<'a> Tasks<'a> {
     }
 
     /// Shows whether data expires in real time, also if the wall clock stands still.
-    fn of_lifetimes(&mut self, suspects: &[Suspect]) -> Option<Task> {
+    fn of_lifetimes(&mut self, checker: &Dumps, suspects: &[Suspect]) -> Option<Task> {
         let is_settled = self.is_known || self.setting.origin.is_some();
-        if is_settled || std::mem::replace(&mut self.has_tried_lifetimes, true) {
+        if is_settled
+            || suspects.is_empty()
+            || std::mem::replace(&mut self.has_tried_lifetimes, true)
+        {
             return None;
         }
         let (mut groups, mut pause) = (BTreeMap::new(), None);
+        if self.made.held_ns.is_empty() {
+            for wait in checker.waits() {
+                groups.insert(Group::from_name(&wait.group)?, Some(wait.until));
+                pause = pause.max(Some(wait.time + TIME_PAUSE));
+            }
+        }
         for suspect in suspects {
             let group = Group::from_name(&suspect.group)?;
-            let in_real_time = suspect.may_expire_after.map(|time| time + TIME_PAUSE);
-            let own = in_real_time.or_else(|| self.pause_with_held_clocks(group));
-            let mut until = suspect.until;
-            // The operation whose response differs may remove what would expire.
-            until.operations -= usize::from(suspect.is_in_response && in_real_time.is_some());
-            groups.extend(own.map(|_| (group, Some(until))));
-            pause = pause.max(own);
+            if let Some(own) = self.pause_with_held_clocks(group) {
+                groups.insert(group, Some(suspect.until));
+                pause = pause.max(Some(own));
+            }
         }
         Some(Task {
             groups,

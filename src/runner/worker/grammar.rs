@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{RETRY_PAUSE, Unserved, Worker};
 use crate::runner::RunContext;
 use crate::runner::client::Refusals;
-use crate::runner::groups::{Expected, Groups};
+use crate::runner::groups::{Expected, Groups, REPLICA_PAUSE_MAX};
 use crate::runner::queue::Tally;
 
 fn advance_clock(context: &RunContext, groups: &Groups, ms: u32) -> Result<(), String> {
@@ -170,7 +170,8 @@ impl Worker {
             return Ok(());
         };
         sleep(groups.generator.settle()).await;
-        let (mut through, mut lag) = (BTreeMap::new(), groups.generator.replica_lag());
+        groups.begin_final_dumps();
+        let (mut through, deadline) = (BTreeMap::new(), context.plan.setting.recovery_deadline());
         for group in groups
             .all()
             .into_iter()
@@ -195,15 +196,13 @@ impl Worker {
             let (expected, began) = (groups.expected(group), Instant::now());
             loop {
                 let own = self.dump(&dump, patience).await?;
-                let ignore = &groups.generator.grammar.ignore;
-                if !matches!(&expected, Expected::Dump(it) if !dumps::nodes_agree(ignore, it, &own))
+                let must_wait = |shown| groups.must_wait(&[shown, &own], began.elapsed(), deadline);
+                if context.stop.is_requested()
+                    || !matches!(&expected, Expected::Dump(shown) if must_wait(shown))
                 {
                     break;
-                } else if began.elapsed() >= lag {
-                    lag = Duration::ZERO;
-                    break;
                 }
-                sleep(RETRY_PAUSE.max(began.elapsed() / 4)).await;
+                sleep((began.elapsed() / 4).clamp(RETRY_PAUSE, REPLICA_PAUSE_MAX)).await;
                 dump.is_retry = true;
             }
         }

@@ -22,7 +22,6 @@ const LATER_GROUPS: u64 = 100_000;
 /// An operation is drawn again if it is empty, too large, or listed under `without`.
 const DRAWS_MAX: usize = 16;
 pub(super) const EXAMPLE_GROUPS: u32 = 3;
-const REPLICA_LAG_MS: u32 = 5000;
 const RATE_PER_S: u32 = 1000;
 const CLIENTS: usize = 8;
 const OP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -159,8 +158,9 @@ impl Generator {
         Duration::from_millis(self.grammar.settle_ms.unwrap_or(0).into())
     }
 
-    pub fn replica_lag(&self) -> Duration {
-        Duration::from_millis(self.grammar.replica_lag_ms.unwrap_or(REPLICA_LAG_MS).into())
+    pub fn replica_lag(&self, recovery_deadline: Duration) -> Duration {
+        let given = self.grammar.replica_lag_ms;
+        given.map_or(recovery_deadline, |ms| Duration::from_millis(ms.into()))
     }
 
     /// Values for the target's options.

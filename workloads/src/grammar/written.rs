@@ -39,7 +39,8 @@ pub struct Grammar {
     pub needs_clock: Vec<String>,
     /// The time for the store's background work before a dump.
     pub settle_ms: Option<u32>,
-    /// How long the final dumps wait for a replica that makes no progress.
+    /// How long the final dumps wait for a replica that makes no progress. The default is the
+    /// recovery deadline.
     pub replica_lag_ms: Option<u32>,
     /// The alternatives that are switched off, under `ops`, `dump` or the name of their rule. With
     /// this table, `probe --update` corrects the grammar.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::accepted;
 use super::difference::{Difference, Found};
 use super::ignored::{Kind, Scope};
 use super::instance::{Instance, Position};
@@ -66,6 +67,7 @@ impl<'a, 'i> Comparison<'a, 'i> {
                     .min_by_key(|it| (it.anomaly != NO_RESPONSE, it.end.index)),
             );
         }
+        all.retain(|mismatch| !accepted::may_explain(mismatch, self.recorded));
         all.sort_by_key(|it| (it.dumps.is_none(), it.position.operations));
         Ok(all)
     }
@@ -139,7 +141,10 @@ impl<'a, 'i> Comparison<'a, 'i> {
         for group in self.recorded.groups.values() {
             for instance in group.instances.iter().skip(1) {
                 let found = self.against_reference(group, instance);
-                all.extend(found.filter(|mismatch| mismatch.difference.kind != Kind::Order));
+                all.extend(found.filter(|mismatch| {
+                    mismatch.difference.kind != Kind::Order
+                        && !accepted::may_explain(mismatch, self.recorded)
+                }));
             }
         }
         all

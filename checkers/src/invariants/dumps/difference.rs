@@ -10,11 +10,9 @@ use super::ignored::{Ignore, Kind, Only, Scope, matches, with_ancestors};
 use super::learned::Ignored;
 use super::names::{ERROR, GROUP, names_field};
 use super::recorded::{Group, Operation};
-use super::responses::{Reads, is_refusal};
+use super::responses::{Reads, are_same_refusal, is_refusal, status_of};
 use super::texts;
-use crate::Value;
 use crate::formats::lexicon::names_lifetime;
-use crate::history::json;
 
 #[derive(Debug, Clone)]
 pub(super) struct Difference<'a> {
@@ -37,18 +35,6 @@ struct Differ<'a> {
     name: &'a str,
     scope: Scope,
     has_ignored_order: Cell<bool>,
-}
-
-/// Whether two nodes' dumps are the same, apart from the declared differences.
-pub fn nodes_agree(declared: &[Ignore], one: &Value, other: &Value) -> bool {
-    let (ignored, one, other) = (Ignored::of(declared), json::of(one), json::of(other));
-    let group = Group::default();
-    one.as_object().into_iter().flatten().all(|(read, own)| {
-        *own == other[read]
-            || Differ::new(&ignored, &group, read, &[read], Scope::Nodes)
-                .all(own, &other[read])
-                .is_empty()
-    })
 }
 
 /// Leaves out the fields whose values have only changed places, if there are others. In rows with
@@ -109,6 +95,17 @@ impl<'a> Difference<'a> {
 }
 
 impl Ignored<'_> {
+    /// The differences that count in two responses to one read.
+    pub fn in_read<'v>(
+        &self,
+        group: &Group,
+        read: &str,
+        [one, other]: [&'v Json; 2],
+        scope: Scope,
+    ) -> Vec<Difference<'v>> {
+        Differ::new(self, group, read, &[read], scope).all(one, other)
+    }
+
     /// The differences that count, each with its read.
     pub fn in_dumps<'v>(
         &self,
@@ -122,7 +119,7 @@ impl Ignored<'_> {
             if let Some((_, same)) = candidates.find(|(name, _)| name == read)
                 && !Arc::ptr_eq(own, same)
             {
-                let all = Differ::new(self, group, read, &[read], scope).all(own, same);
+                let all = self.in_read(group, read, [own, same], scope);
                 found.extend(all.into_iter().map(|difference| (&**read, difference)));
             }
         }
@@ -315,7 +312,7 @@ impl<'a> Differ<'a> {
     }
 
     fn at<'v>(&self, path: &str, one: &'v Json, other: &'v Json) -> Vec<Difference<'v>> {
-        if one == other || is_refusal(one) && is_refusal(other) || self.is_skipped(path) {
+        if one == other || are_same_refusal(one, other) || self.is_skipped(path) {
             return Vec::new();
         }
         let kind = match (one, other) {
@@ -426,7 +423,7 @@ impl<'a> Differ<'a> {
     /// also differ in orders that are yet to be learned.
     fn sort_key(&self, path: &str, value: &Json, sorts_all: bool) -> String {
         match value {
-            _ if is_refusal(value) => ERROR.to_owned(),
+            _ if is_refusal(value) => status_of(value).unwrap_or(ERROR).to_owned(),
             Json::Object(fields) => {
                 let fields = fields
                     .iter()

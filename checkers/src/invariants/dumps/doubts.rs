@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::expiry;
 use super::findings::excerpt;
 use super::ids;
-use super::ignored::{Ignore, Kind, Only, Scope};
+use super::ignored::{Ignore, Kind, Only};
 use super::learned::Ignored;
 use super::mismatch::Mismatch;
 use super::names::{last_name, names_field};
@@ -16,14 +17,12 @@ const ABOUT_LIFETIMES: &str = "Give lifetimes that outlast the run, or set `cloc
 
 /// Why a correct store may differ from itself, so that no difference counts.
 pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Option<String> {
-    if expires_in_real_time(recorded, ignored) {
+    let by_time = expiry::changed_by_time(recorded, ignored);
+    if let Some((read, _)) = by_time.iter().find(|(_, own)| own.kind == Kind::Structure) {
         let why = "data expired on a reference instance although its wall clock stood still, so the \
                    store measures lifetimes with another clock; remove `clock-steps-ms` from the grammar";
         if recorded.has_running_clocks {
-            return Some(format!(
-                "data vanished on a reference instance without faults, within a time that its \
-                 request gave. Look for a bug there, unless that is a lifetime. {ABOUT_LIFETIMES}"
-            ));
+            return Some(about_time(read));
         }
         return Some(why.to_owned());
     }
@@ -42,21 +41,12 @@ pub(super) fn why_incomparable(recorded: &Recorded, ignored: &Ignored<'_>) -> Op
     Some(format!("without any fault, {}", ids::about_shared(read)))
 }
 
-fn expires_in_real_time(recorded: &Recorded, ignored: &Ignored<'_>) -> bool {
-    recorded.groups.values().any(|group| {
-        let paused = group
-            .instances
-            .iter()
-            .filter(|instance| instance.has_lifetime);
-        paused
-            .flat_map(|instance| instance.repeated_dumps())
-            .any(|(one, other)| {
-                let differences = ignored.in_dumps(group, [one, other], Scope::OneNode);
-                differences
-                    .iter()
-                    .any(|(_, difference)| difference.kind == Kind::Structure)
-            })
-    })
+pub(super) fn about_time(read: &str) -> String {
+    format!(
+        "the response to `{}` also changed on a reference instance that only waited as long. Look \
+         for a bug there, unless the data has a lifetime. {ABOUT_LIFETIMES}",
+        excerpt(read, 0)
+    )
 }
 
 /// The words of an error that are the same for any key and value.
@@ -121,6 +111,7 @@ pub(super) enum Doubt {
     IsEncoded,
     IsSelection,
     IsRenewed,
+    IsWholeRead,
 }
 
 fn in_all(field: &str) -> Ignore {
@@ -191,6 +182,10 @@ pub(super) fn about_field(
         Doubt::IsRenewed => (
             "is a lifetime that a fault has made longer",
             "Look for a bug there; if the store does that on purpose",
+        ),
+        Doubt::IsWholeRead => (
+            "has changed on reference instances without operations or faults, and that read shows nothing else to compare",
+            "Look for a bug there; if it does no harm",
         ),
         Doubt::IsSelection => (
             "has shown different written values on reference instances without faults",

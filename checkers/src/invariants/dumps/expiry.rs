@@ -1,15 +1,17 @@
 //! Recognizes the groups whose data may rightly have expired, because the clocks were not held.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::difference::Difference;
-use super::ignored::Kind;
+use super::difference::{Difference, Found};
+use super::ignored::{Kind, Scope};
+use super::instance::Position;
 use super::learned::Ignored;
 use super::lifetimes::{ROUNDING_SECONDS, seconds_between};
 use super::mismatch::Mismatch;
-use super::names::NO_RESPONSE;
-use super::recorded::{Group, Operation, Recorded};
-use super::responses::has_refusal;
+use super::names::{NO_RESPONSE, names_field};
+use super::recorded::{Group, Recorded};
+use super::responses::{has_refusal, response_to, shows_nothing};
 use super::texts;
 use crate::formats::lexicon::names_lifetime;
 use crate::formats::seconds_in;
@@ -20,9 +22,6 @@ const INSTANCE_SECONDS: f64 = 5.0;
 const NAME_BYTES_MAX: usize = 24;
 /// Random letters spell the name of a lifetime in far fewer than one of so many operations.
 const GIVING_ONE_IN: usize = 100;
-/// A lifetime under an unknown name or unit is looked for between these bounds.
-const WAITED_SECONDS_MIN: f64 = 0.1;
-const WAITED_SECONDS_MAX: f64 = 60.0;
 /// A clock fault moves a clock by up to a day.
 const JUMP_SECONDS_MAX: f64 = 86_400.0;
 
@@ -159,33 +158,76 @@ pub(super) fn untested(recorded: &Recorded) -> Option<&str> {
     first.map(|operation| &*operation.text)
 }
 
-/// How long a reference instance must wait to show whether a number is a lifetime, in seconds or
-/// in milliseconds. Only a number counts that a request names, and that is not stored as data.
-pub(super) fn time_to_wait(group: &Group, recorded: &Recorded) -> Option<Duration> {
-    if !recorded.has_running_clocks || run_out(group, recorded).is_some() {
-        return None;
-    }
-    let longest = (age(group)? + ROUNDING_SECONDS).min(WAITED_SECONDS_MAX);
-    let shown = String::from_iter(group.first_responses().map(|(_, own)| own.to_string()));
-    let mut numbers = Vec::new();
-    for Operation { text, .. } in &group.operations {
-        let tokens = Vec::from_iter(texts::tokens(text));
-        for pair in tokens.windows(2) {
-            let is_named = after(text, pair[0])
-                .trim_start_matches('"')
-                .starts_with([':', '='])
-                && pair[0].chars().all(char::is_alphabetic);
-            let is_data = || shown.contains(&format!("{}\":{}", pair[0], pair[1]));
-            let number = count(pair[1]).filter(|_| is_named && !is_data());
-            numbers.extend(number);
+/// A group that a reference instance should get, to show whether time alone changes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Wait {
+    pub group: String,
+    pub until: Position,
+    /// From the start of the run, since a store may remove expired data at fixed intervals.
+    pub time: Duration,
+}
+
+/// One for each way in which groups differ, with the group that has shown it first.
+pub(super) fn waits(mut found: Vec<Mismatch<'_>>, recorded: &Recorded) -> Vec<Wait> {
+    found.retain(|own| own.anomaly != NO_RESPONSE && run_out(own.group, recorded).is_none());
+    let shown_ns = |mismatch: &Mismatch<'_>| {
+        let mut dumps = mismatch.group.dumps.iter();
+        let dump = dumps.find(|dump| dump.end.index == mismatch.end.index);
+        dump.map_or(mismatch.end.time, |dump| dump.shown_ns)
+    };
+    found.sort_by_cached_key(shown_ns);
+    let mut seen = BTreeSet::new();
+    found.retain(|mismatch| seen.insert(mismatch.signature()));
+    let wait = |mismatch: &Mismatch<'_>| {
+        let mut until = mismatch.position;
+        // The operation whose response differs may remove what would expire.
+        until.operations -= usize::from(mismatch.operation.is_some());
+        Some(Wait {
+            group: mismatch.group.name.clone(),
+            until,
+            time: Duration::from_nanos(shown_ns(mismatch)?.try_into().ok()?),
+        })
+    };
+    found.iter().filter_map(wait).collect()
+}
+
+/// What has changed on reference instances while they only waited. What a store does at once to a
+/// part of its data is no lifetime.
+pub(super) fn changed_by_time<'a>(recorded: &'a Recorded, ignored: &Ignored<'_>) -> Vec<Found<'a>> {
+    let mut all = Vec::new();
+    for group in recorded.groups.values() {
+        for instance in &group.instances {
+            if let Some((_, first)) = instance.dumps.last()
+                && let Some((last, earlier)) = instance.waited.split_last()
+            {
+                let soon = earlier.last().unwrap_or(first);
+                let mut at_once = ignored.in_dumps(group, [first, soon], Scope::OneNode);
+                at_once.retain(|(read, _)| response_to(soon, read).is_some_and(shows_nothing));
+                all.extend(at_once);
+                all.extend(ignored.in_dumps(group, [soon, last], Scope::OneNode));
+            }
         }
-        numbers.extend(given_lifetime(text));
     }
-    let all = numbers
-        .into_iter()
-        .flat_map(|number| [number, number / 1000.0]);
-    let possible = all.filter(|seconds| (WAITED_SECONDS_MIN..=longest).contains(seconds));
-    possible.max_by(f64::total_cmp).map(Duration::from_secs_f64)
+    all
+}
+
+/// Takes out the mismatches that time has also caused on a reference instance, and returns the read
+/// of one of them.
+pub(super) fn extract_changed<'a>(
+    found: &mut Vec<Mismatch<'a>>,
+    recorded: &Recorded,
+    ignored: &Ignored<'_>,
+) -> Option<&'a str> {
+    let changed = changed_by_time(recorded, ignored);
+    let is_alike = |mismatch: &mut Mismatch<'a>| {
+        let Difference { path, kind, .. } = &mismatch.difference;
+        changed.iter().any(|(read, own)| {
+            (*read == mismatch.request || mismatch.operation.is_some() && names_field(path))
+                && (&own.path, own.kind) == (path, *kind)
+        })
+    };
+    let extracted = Vec::from_iter(found.extract_if(.., is_alike));
+    Some(extracted.first()?.request)
 }
 
 /// Takes out the mismatches that expiry may explain, and returns the request behind one of them.

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::mismatch::Mismatch;
 use super::recorded::{Dump, Group, Recorded};
-use super::responses::{is_refusal, response_to};
+use super::responses::{response_to, shows_nothing};
 use super::texts::positions;
 use super::written::{is_word, text_of};
 
@@ -150,18 +150,6 @@ fn is_freed(group: &Group, dump: &Dump, read: &str) -> bool {
     reads
         .and_then(|reads| response_to(reads, read))
         .is_some_and(shows_nothing)
-}
-
-fn shows_nothing(response: &Json) -> bool {
-    match response {
-        Json::Array(items) => items.is_empty(),
-        Json::Object(fields) => {
-            is_refusal(response)
-                || fields.get("body").is_some_and(shows_nothing)
-                || fields.is_empty()
-        }
-        scalar => scalar.is_null() || scalar == "",
-    }
 }
 
 /// Whether the read of a freed id shows what an operation of unknown outcome has sent, and nothing

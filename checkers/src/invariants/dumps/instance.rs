@@ -30,7 +30,7 @@ pub struct Replay {
     pub refusals: Vec<(u64, Option<String>)>,
     /// A read with a remembered value that another group has sent too.
     pub shared_read: Option<String>,
-    /// The group was given a lifetime, and its last dump was repeated after enough time for that.
+    /// Its last dump was repeated soon, and again after enough time for a lifetime to end.
     pub has_lifetime: bool,
     /// The name and the text of each operation, if the group is unrelated to those of the run.
     pub operations: Vec<(String, String)>,
@@ -44,7 +44,8 @@ pub(super) struct Instance {
     pub of_other_nodes: Vec<Reads>,
     pub refusals: Vec<(u64, Option<String>)>,
     pub shared_read: Option<String>,
-    pub has_lifetime: bool,
+    /// The repeats of its last dump, if it has waited for a lifetime. They are no evidence of noise.
+    pub waited: Vec<Reads>,
 }
 
 fn text(text: Option<&str>) -> Value {
@@ -121,6 +122,12 @@ impl Instance {
             };
             dumps.push((position, known.reads(reads)?));
         }
+        let mut waited = Vec::new();
+        while replay.get("lifetime").is_some()
+            && matches!(&dumps[..], [.., (earlier, _), (last, _)] if earlier == last)
+        {
+            waited.insert(0, dumps.pop()?.1);
+        }
         let refusal = |refusal: &Value| match refusal.as_items()? {
             [index, error] => Some((number(index)? as u64, error.as_name().map(str::to_owned))),
             _ => None,
@@ -139,7 +146,7 @@ impl Instance {
                 .collect::<Option<_>>()?,
             unanswered: text("unanswered"),
             shared_read: text("shared-read"),
-            has_lifetime: replay.get("lifetime").is_some(),
+            waited,
         })
     }
 }

@@ -133,20 +133,15 @@ impl<'a> Noise<'a> {
         }
     }
 
-    /// A latency in whole milliseconds is mostly 0, so few instances show that it varies in a given
-    /// request.
+    /// A latency in whole milliseconds is mostly 0, so it may have differed between instances, and
+    /// not yet between two dumps of one.
     fn learn_latencies(&mut self) {
-        let entries = self.ignored.entries().into_iter();
-        let values = entries.filter(|(.., kind)| *kind == Kind::Value);
-        let mut paths = BTreeSet::from_iter(values.map(|(_, path, _)| path));
-        paths.retain(|path| names_duration(last_name(path)));
-        for path in paths {
-            for name in self.recorded.names_of_requests() {
-                let field = self.fields(name).get(&path);
-                if field.is_some_and(|field| !field.holds_written_values()) {
-                    self.parts(name, &path);
-                    (self.ignored).learn(name, path.clone(), Kind::Value, Scope::OneNode);
-                }
+        for (name, path, kind) in self.ignored.entries() {
+            if kind == Kind::Value
+                && names_duration(last_name(&path))
+                && (self.fields(name).get(&path)).is_some_and(|own| own.origins.are_mostly_blank())
+            {
+                self.ignored.learn(name, path, kind, Scope::OneNode);
             }
         }
     }

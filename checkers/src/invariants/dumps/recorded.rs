@@ -45,6 +45,8 @@ pub(super) struct Dump {
     pub sent: Vec<(String, String)>,
     pub begin_ns: Option<i64>,
     pub end: Moment,
+    /// The end of the first try that had the same responses.
+    pub shown_ns: Option<i64>,
 }
 
 /// What a group's requests contain.
@@ -283,6 +285,7 @@ impl Recorded {
             sent: invocation.sent,
             begin_ns: invocation.time,
             end: Moment::of(op),
+            shown_ns: op.time,
         };
         if let Some((_, first)) = dump.reads.first() {
             self.starts
@@ -303,7 +306,10 @@ impl Recorded {
                 .iter()
                 .rposition(|it| it.is_local && it.node == dump.node);
             if let Some(early) = early.filter(|_| dump.is_retry) {
-                group.dumps.remove(early);
+                let early = group.dumps.remove(early);
+                if early.reads == dump.reads {
+                    dump.shown_ns = early.shown_ns;
+                }
             }
             dump.position.operations = group.operations.len();
             group.rounds += usize::from(!dump.is_retry);

@@ -30,6 +30,35 @@ pub(super) fn is_refusal(response: &Json) -> bool {
         .is_some_and(|it| it.len() == 1 && it.contains_key(ERROR))
 }
 
+/// The first word of an error, if it is an HTTP status or a code such as `NOT_FOUND`.
+pub(super) fn status_of(refusal: &Json) -> Option<&str> {
+    let word = refusal[ERROR].as_str()?.split([' ', ':']).next()?;
+    let is_code = word.len() >= 3 && word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
+    let is_http = word
+        .parse()
+        .is_ok_and(|code: u16| (400..600).contains(&code));
+    (is_code || is_http).then_some(word)
+}
+
+/// Messages are not compared, since they may quote ids and times.
+pub(super) fn are_same_refusal(one: &Json, other: &Json) -> bool {
+    is_refusal(one)
+        && is_refusal(other)
+        && (status_of(one).zip(status_of(other))).is_none_or(|(one, other)| one == other)
+}
+
+pub(super) fn shows_nothing(response: &Json) -> bool {
+    match response {
+        Json::Array(items) => items.is_empty(),
+        Json::Object(fields) => {
+            is_refusal(response)
+                || fields.get("body").is_some_and(shows_nothing)
+                || fields.is_empty()
+        }
+        scalar => scalar.is_null() || scalar == "",
+    }
+}
+
 /// The response to a transaction may list those of its steps.
 pub(super) fn has_refusal(responses: &Json) -> bool {
     is_refusal(responses)

@@ -117,6 +117,10 @@ impl Origins {
             && (self.distinct.len() >= DISTINCT_VALUES_MIN || self.has_word)
     }
 
+    pub fn are_mostly_blank(&self) -> bool {
+        is_usual(self.blanks, self.count)
+    }
+
     /// Whether they stay as they were written while time passes.
     pub fn stand_still(&self) -> bool {
         self.old >= DISTINCT_VALUES_MIN && is_usual(self.old_and_written, self.old)

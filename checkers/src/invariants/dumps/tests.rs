@@ -1,6 +1,7 @@
 //! Small histories of one group, with and without what varies by itself.
 
 mod doubts;
+mod responses;
 
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};

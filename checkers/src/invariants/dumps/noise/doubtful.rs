@@ -7,19 +7,24 @@ use super::Noise;
 use crate::dumps::choices::Choices;
 use crate::dumps::doubts::Doubt;
 use crate::dumps::fields::{CONSTANT_SAMPLES_MIN, Field};
-use crate::dumps::ignored::Kind;
+use crate::dumps::ignored::{Kind, Scope};
 use crate::dumps::instance::Position;
-use crate::dumps::names::{GROUP, names_field};
+use crate::dumps::names::{GROUP, last_name, names_field};
 use crate::dumps::orders::Orders;
 use crate::dumps::recorded::Group;
-use crate::dumps::samples::{DISTINCT_VALUES_MIN, Variation};
-use crate::dumps::states::{States, Varied};
+use crate::dumps::responses::{response_to, shows_nothing};
+use crate::dumps::samples::{DISTINCT_VALUES_MIN, Variation, values_at};
+use crate::dumps::states::{States, Varied, is_filled};
 use crate::dumps::texts;
+use crate::dumps::written::number;
+use crate::formats::lexicon::{names_duration, names_lifetime};
 
 /// Further instances get this many groups for each order or choice.
 const UNCLEAR_GROUPS_MAX: usize = 12;
 /// More such fields are the keys of a map.
 const STATEFUL_FIELDS_MAX: usize = 32;
+/// The seconds since 1970 are more than this.
+const TIME_MIN: f64 = 1e9;
 
 impl<'a> Noise<'a> {
     /// Each learned order, with its request and its path.
@@ -132,11 +137,17 @@ impl<'a> Noise<'a> {
                 Some((*read, renewed.path.clone(), Doubt::IsRenewed))
             })
         };
+        let of_whole_read = || {
+            let mut entries = self.ignored.entries().into_iter();
+            let (read, path, _) = entries.find(|(read, path, _)| self.is_whole_read(read, path))?;
+            Some((read, path, Doubt::IsWholeRead))
+        };
         of_value
             .or_else(of_order)
             .or_else(of_choice)
             .or_else(of_state)
             .or_else(of_lifetime)
+            .or_else(of_whole_read)
     }
 
     fn about_value(&mut self, name: &'a str, path: &str) -> Option<Doubt> {
@@ -167,12 +178,50 @@ impl<'a> Noise<'a> {
         if self.only_grows(path) || !names_field(path) {
             return false;
         }
-        for name in self.recorded.names_of_requests() {
+        let mut names = self.recorded.names_of_requests();
+        names.retain(|name| (self.ignored).varies(name, path, Kind::Value, Scope::Instances));
+        for name in &names {
             self.fields(name);
         }
         // Where it holds written values, it is compared.
-        let fields = self.fields.values().filter_map(|fields| fields.get(path));
+        let fields = names.iter().filter_map(|name| self.fields[name].get(path));
         Field::follow_operations(fields.filter(|field| !field.holds_written_values()))
+    }
+
+    /// Whether a value that changes by itself is all that the read shows of a group's data.
+    fn is_whole_read(&self, read: &str, path: &str) -> bool {
+        let (ignored, recorded) = (&self.ignored, self.recorded);
+        let mut parts = ignored.parts(read);
+        if !recorded.is_read(read)
+            || !ignored.varies(read, path, Kind::Value, Scope::OneNode)
+            || ignored.lifetimes.contains_key(read)
+            || names_lifetime(if names_field(path) { path } else { read })
+            || parts.any(|(_, parts)| parts.has_written_values || parts.has_steady_place())
+        {
+            return false;
+        }
+        let (mut forms, mut is_count) = (BTreeSet::new(), true);
+        for group in recorded.groups.values() {
+            let responses = (group.dumps.iter()).filter_map(|dump| response_to(&dump.reads, read));
+            for response in responses.filter(|response| !shows_nothing(response)) {
+                forms.insert(ignored.compared_text(group, read, response));
+                if forms.len() > 1 || group.has_word_within(response) {
+                    return false;
+                }
+                is_count &= (values_at(response, path).iter())
+                    .all(|(_, value)| number(value).is_some_and(|own| own < TIME_MIN));
+            }
+        }
+        // The other fields may be alike in all groups by chance. A time, a latency or a revision
+        // beside them is no data.
+        let empty = recorded.empty.first();
+        let empty = empty.and_then(|dump| response_to(&dump.reads, read));
+        let mut in_empty = empty.into_iter().flat_map(|own| values_at(own, path));
+        !names_field(path)
+            || is_count
+                && recorded.groups.len() >= CONSTANT_SAMPLES_MIN
+                && !names_duration(last_name(path))
+                && !in_empty.any(|(_, value)| is_filled(value))
     }
 
     /// Whether the compared parts of the dumps show more than which data exists, if there is more.

@@ -18,6 +18,7 @@ use crate::dumps::responses::{is_refusal, response_to};
 use crate::dumps::samples::{is_usual, values_at};
 use crate::dumps::states::is_filled;
 use crate::dumps::written::{number, text_of};
+use crate::formats::lexicon::names_duration;
 
 /// A field is no id if this many groups have the value of another.
 const REPEATS_MIN: usize = 3;
@@ -139,6 +140,14 @@ fn is_mostly_blank(of_groups: &OfGroups<'_>) -> bool {
     is_usual(blanks.count(), values.count())
 }
 
+/// Whether it mostly has one value, as a coarse measurement does.
+fn is_mostly_alike(of_groups: &OfGroups<'_>) -> bool {
+    let mut values = Vec::from_iter(of_groups.iter().flatten().map(|own| own.and_then(text_of)));
+    values.sort_unstable();
+    let mut alike = values.chunk_by(PartialEq::eq);
+    alike.any(|same| is_usual(same.len(), values.len()))
+}
+
 impl<'a> Noise<'a> {
     /// Leaves such fields out of the comparisons. Returns whether the mismatches had one.
     pub fn learn_unwritten(&mut self, found: &[Mismatch<'a>]) -> bool {
@@ -178,8 +187,9 @@ impl<'a> Noise<'a> {
             let ignored = &self.ignored;
             let mut entries = ignored.entries().into_iter();
             let varies_anywhere = entries.any(|(_, own, kind)| own == *path && kind == Kind::Value);
+            let may_be_latency = names_duration(&place.name) && is_mostly_alike(&of_groups);
             return !ignored.has_lifetime(path)
-                && (varies_anywhere && is_mostly_blank(&of_groups)
+                && (varies_anywhere && (is_mostly_blank(&of_groups) || may_be_latency)
                     || ignored.varies(place.request, path, Kind::Value, Scope::Instances)
                         && (mismatches.iter())
                             .any(|own| is_drawn(own.difference.sides, &of_groups)));
