@@ -23,6 +23,7 @@ mod leadership;
 mod load;
 mod needed_calls;
 pub mod overload;
+mod progress;
 mod queue;
 pub mod recorder;
 mod recovery;
@@ -36,6 +37,7 @@ mod suite;
 mod timetable;
 mod trouble;
 mod unanswered;
+pub(crate) mod unexplained;
 mod updates;
 mod waited;
 mod waits;
@@ -75,6 +77,7 @@ pub use ending::RefusedUpdate;
 pub(crate) use ending::Taken;
 use faults::FaultRecord;
 use feed::Feed;
+pub use progress::{LoadSoFar, Progress, Silent};
 use recorder::Recorder;
 use start::StartAllowance;
 use steps::{ProblemKind, RunStep, StepOutcome, StepRecord, Steps};
@@ -98,6 +101,7 @@ pub struct RunContext {
     /// If set, `plan` is only the [opening](Plan::opening), and the load comes from here.
     pub feed: Mutex<Option<Box<dyn Feed>>>,
     answers: Answers,
+    unexplained: unexplained::Unexplained,
     leadership: leadership::Leadership,
     reactions: Reactions,
     updates: Updates,
@@ -147,6 +151,7 @@ impl RunContext {
             recorder,
             feed: Mutex::default(),
             stop,
+            unexplained: Default::default(),
             trouble: ClientTrouble::default(),
             fault_steps: Mutex::default(),
             start_allowance: StartAllowance::default(),
@@ -200,32 +205,6 @@ pub struct RunInputs {
     /// Where faults are injected; `None` in benchmarks.
     pub testbed: Option<Arc<dyn Testbed>>,
     pub progress: Box<dyn Progress>,
-}
-
-pub trait Progress: Send + Sync {
-    fn phase(&self, phase: Phase);
-    fn load(&self, load: LoadSoFar);
-    /// A fault started, ended, or was skipped.
-    fn fault(&self, text: &str);
-    /// Start-up is waiting for a node.
-    fn waiting(&self, _text: &str) {}
-}
-
-/// Shows no progress.
-pub struct Silent;
-
-impl Progress for Silent {
-    fn phase(&self, _: Phase) {}
-    fn load(&self, _: LoadSoFar) {}
-    fn fault(&self, _: &str) {}
-}
-
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct LoadSoFar {
-    pub elapsed: Duration,
-    pub limit: Duration,
-    pub issued: usize,
-    pub succeeded: usize,
 }
 
 /// Observations that the runner does not record in the history.
@@ -282,6 +261,8 @@ pub struct RunFacts {
     pub unprobed: Vec<NodeId>,
     /// The store's answers that did not fit their calls.
     pub malformed: Option<Malformed>,
+    /// The reads of the load whose responses neither a rule nor a fault explains.
+    pub(crate) unexplained: Option<String>,
     /// The functions that the client does not have.
     pub unsupported: Vec<Unsupported>,
     /// Evidence that the machine was too busy for the store to meet a deadline.
@@ -398,6 +379,7 @@ async fn go_through_phases(context: &Arc<RunContext>, facts: &mut RunFacts) {
         events.begin_activity(&Vec::from_iter(context.topology.nodes()), LOAD);
     }
     let (loaded, mut problems) = load::run(context, leader, facts).await;
+    facts.unexplained = context.unexplained.problem(context, &facts.faults);
     if let Some(events) = events.filter(|_| loaded.watches_files) {
         facts.file_operations = events.file_counts();
     }

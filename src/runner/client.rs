@@ -55,6 +55,11 @@ pub trait Client: Send {
         false
     }
 
+    /// Whether only the end of its connection has ended the last response.
+    fn has_open_end(&self) -> bool {
+        false
+    }
+
     /// Resolves when the client learns that it has lost its lock. From then on, the lock counts as
     /// released. Never resolves if the client cannot detect the loss.
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {
@@ -227,6 +232,12 @@ pub trait System: Send + Sync {
 
     /// Whether a process of the node has crashed and is still down, so that waiting is useless.
     fn is_down_after_crash(&self, _node: NodeId) -> bool {
+        false
+    }
+
+    /// Whether this node is ending, or a process of any node has ended since then. A proxy may pass
+    /// on a response that is cut off.
+    fn may_have_ended(&self, _node: NodeId, _since: std::time::Instant) -> bool {
         false
     }
 

@@ -161,7 +161,7 @@ impl Groups {
     /// Returns the outcome to record.
     pub fn note(&self, node: NodeId, call: &GrammarCall, outcome: Outcome) -> Outcome {
         let state = &mut *self.state.lock();
-        let (clock_steps, ignore) = (state.clock_steps(), &self.generator.grammar.ignore);
+        let clock_steps = state.clock_steps();
         match (call, &outcome) {
             (GrammarCall::Op(operation), Outcome::Fail(_)) => {
                 if let Some(Followed { made, .. }) = state.groups.get_mut(&operation.group) {
@@ -185,27 +185,7 @@ impl Groups {
                 ));
             }
             (GrammarCall::Dump(dump), Outcome::Ok(Some(responses))) => {
-                let recorded = || call.recorded(responses.clone());
-                if dump.group == Group::EMPTY && self.has_replicas {
-                    let first = state.empty.get_or_insert_with(recorded);
-                    state.lasting.add_fields(ignore, [first, &recorded()]);
-                }
-                if let Some(it) = state
-                    .groups
-                    .get_mut(&dump.group)
-                    .filter(|it| it.made.unknown.is_none())
-                {
-                    let position = Position {
-                        operations: it.made.answered.len(),
-                        clock_steps,
-                    };
-                    if it.made.dumps.last() != Some(&position) {
-                        it.made.dumps.push(position);
-                        it.shown = self.has_replicas.then(|| (position, recorded()));
-                    } else if let Some((_, shown)) = it.shown.as_ref().filter(|_| !dump.is_local) {
-                        state.lasting.add_fields(ignore, [shown, &recorded()]);
-                    }
-                }
+                self.note_dump(state, dump, || call.recorded(responses.clone()));
             }
             (GrammarCall::Op(operation), _) => {
                 let it = state
@@ -232,6 +212,28 @@ impl Groups {
             _ => {}
         }
         outcome
+    }
+
+    fn note_dump(&self, state: &mut State, dump: &Dump, recorded: impl Fn() -> Value) {
+        let (clock_steps, ignore) = (state.clock_steps(), &self.generator.grammar.ignore);
+        if dump.group == Group::EMPTY && self.has_replicas {
+            let first = state.empty.get_or_insert_with(&recorded);
+            state.lasting.add_fields(ignore, [first, &recorded()]);
+        }
+        let followed = state.groups.get_mut(&dump.group);
+        let Some(followed) = followed.filter(|own| own.made.unknown.is_none()) else {
+            return;
+        };
+        let position = Position {
+            operations: followed.made.answered.len(),
+            clock_steps,
+        };
+        if followed.made.dumps.last() != Some(&position) {
+            followed.made.dumps.push(position);
+            followed.shown = self.has_replicas.then(|| (position, recorded()));
+        } else if let Some((_, shown)) = followed.shown.as_ref().filter(|_| !dump.is_local) {
+            state.lasting.add_fields(ignore, [shown, &recorded()]);
+        }
     }
 
     /// Those with an operation of unknown outcome come last, when the replicas have caught up.

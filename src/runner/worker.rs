@@ -129,6 +129,7 @@ impl Worker {
             let why = format!("the client does not support `{}`", call.f());
             return Err(Unserved::Unsupported(why));
         }
+        let served_ns = self.context.answers.last_made_ns(self.caller.node);
         let (number, made) = self.context.recorder.invoke_numbered(self.caller, call);
         let answer = self.answer(number, call).await;
         let late = answer.is_err();
@@ -156,6 +157,9 @@ impl Worker {
                 why: why.clone(),
                 at_ns: self.context.time_ns(Instant::now()),
             });
+        }
+        if let Some(served_ns) = served_ns {
+            (self.context.unexplained).note(&self.context, (node, served_ns), call, &outcome);
         }
         let span_ns = || made..self.context.time_ns(Instant::now());
         self.context.updates.note(call, &outcome, span_ns);
@@ -266,6 +270,13 @@ impl Worker {
         let within = timeout + allowance + std::mem::take(&mut self.extension);
         let begun = Instant::now();
         let answer = tokio::time::timeout(within, numbered(number, &mut *self.client, call)).await;
+        let node = self.client.contacted().unwrap_or(self.caller.node);
+        if answer.is_ok()
+            && self.client.has_open_end()
+            && self.context.system.may_have_ended(node, begun.into_std())
+        {
+            return Ok(Outcome::Info(CUT_OFF.to_owned()));
+        }
         if !self.fresh {
             return answer.map_err(|_| within);
         }
@@ -473,6 +484,8 @@ const READ_TIMEOUTS_MAX: u32 = 5;
 /// During setup, a client counts as broken once it has kept exiting for this long. Until then,
 /// exits are tolerated, because a store may report readiness shortly before it can serve.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
+
+const CUT_OFF: &str = "the response may be cut off: it ended with its connection, as a node ended";
 
 const HELD_BACK: &str = "the client responded only after its input was closed: it must flush \
                          its output after every line";

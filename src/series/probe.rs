@@ -7,11 +7,14 @@ mod missing;
 use std::path::Path;
 
 use faultbench_checkers::{Op, OpType, Process, Value};
+use faultbench_workloads::Call;
 use faultbench_workloads::grammar::{FailedRule, Trial};
+use faultbench_workloads::key_value::{KEY_START, KeyValueCall, Payload};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use crate::plan::{Plan, PlanError, Setting};
+use crate::runner::client::spare_keys::SpareKeys;
 use crate::targets::{self, json};
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::RunDir;
@@ -84,8 +87,16 @@ pub struct Exchange {
 /// A plan with one call of each kind in the setting's workload.
 pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
     let mut calls = setting.examples()?;
+    let target = targets::describe(&setting.target).ok();
+    // With stale reads, other calls take the place of the workload's.
+    if SpareKeys::of(&calls) == Some(SpareKeys::Strings)
+        && !targets::is_built_in(&setting.target)
+        && target.as_ref().is_some_and(|own| !own.stale_reads)
+    {
+        calls.extend(unusual_values());
+    }
     // A target file that cannot tell a refusal from a success would accuse a correct store.
-    if targets::describe(&setting.target).is_ok_and(|it| it.client.has_ops()) {
+    if target.is_some_and(|it| it.client.has_ops()) {
         calls = calls
             .iter()
             .flat_map(|it| [Some(it.clone()), it.contrary()])
@@ -94,6 +105,18 @@ pub fn plan(setting: Setting) -> Result<Plan, PlanError> {
     }
     calls.extend(trial(&setting)?.iter().flat_map(Trial::calls));
     Plan::of_calls(setting, calls)
+}
+
+/// Writes and reads the values of `key-value` that a client is most likely to get wrong.
+fn unusual_values() -> Vec<Call> {
+    let large = (1..).map(Payload).find(|own| own.text().len() > 1 << 16);
+    let mut calls = Vec::new();
+    for (value, ending) in [Payload::EMPTY].into_iter().chain(large).zip(["A", "aa"]) {
+        let key = format!("{KEY_START}000-{ending}");
+        let read = KeyValueCall::Read { key: key.clone() };
+        calls.extend([KeyValueCall::Write { key, value }, read].map(Call::from));
+    }
+    calls
 }
 
 /// Only the grammar of a target file is tried rule by rule, because users cannot edit the others.

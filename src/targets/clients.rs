@@ -204,6 +204,10 @@ impl Client for WithSecrets {
         self.0.was_refused()
     }
 
+    fn has_open_end(&self) -> bool {
+        self.0.has_open_end()
+    }
+
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {
         self.0.until_lock_lost()
     }

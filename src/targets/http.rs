@@ -45,6 +45,8 @@ pub struct Answer {
     pub is_whole: bool,
     /// The header `Location`.
     pub(crate) location: Option<String>,
+    /// It asks the client to send the same request to another server.
+    pub(crate) is_redirect: bool,
 }
 
 /// Why a request got no response.
@@ -67,6 +69,24 @@ pub fn parse_request(request: &str) -> Result<(Method, &str, &str), &'static str
     }
 }
 
+/// The older statuses are also an API's own responses, as for a short link or a finished write. A
+/// follower differs in that it names the same path, or only a port, on another server.
+fn is_redirect(status: StatusCode, location: Option<&str>, server: SocketAddr, path: &str) -> bool {
+    let is_elsewhere = |url: Uri| {
+        let port = url.port_u16();
+        let is_own = |host| ["localhost", "127.0.0.1", &server.ip().to_string()].contains(&host);
+        let has_path = path.split('?').next() == Some(url.path());
+        url.host()
+            .is_some_and(|host| !is_own(host) || port.unwrap_or(80) != server.port())
+            && (has_path || url.path() == "/" && port.is_some())
+    };
+    match status.as_u16() {
+        307 | 308 => true,
+        301..=303 => location.is_some_and(|url| url.parse().is_ok_and(is_elsewhere)),
+        _ => false,
+    }
+}
+
 impl Http {
     pub fn new(location: ClientLocation, server: SocketAddr) -> Http {
         Http {
@@ -85,12 +105,14 @@ impl Http {
         path: &str,
         body: Vec<u8>,
     ) -> Result<Answer, HttpError> {
+        let is_head = method == Method::HEAD;
         let response = self.send(method, path, body).await?;
         // Reuse the connection only after a complete response.
         let sender = self.open.take();
         let status = response.status();
         let has = |header| response.headers().contains_key(header);
-        let is_whole = has(CONTENT_LENGTH) || has(TRANSFER_ENCODING);
+        let has_no_body = is_head || status == StatusCode::NO_CONTENT;
+        let is_whole = has_no_body || has(CONTENT_LENGTH) || has(TRANSFER_ENCODING);
         let location = response.headers().get(LOCATION);
         let location = location.map(|url| String::from_utf8_lossy(url.as_bytes()).into_owned());
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX);
@@ -101,6 +123,7 @@ impl Http {
             status,
             body: body.to_bytes(),
             is_whole,
+            is_redirect: is_redirect(status, location.as_deref(), self.server, path),
             location,
         })
     }
@@ -168,5 +191,26 @@ impl Http {
         // The task exits when the sender is dropped.
         tokio::spawn(connection.map(drop).boxed());
         Ok(sender)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_redirect_is_a_refusal_only_if_it_names_the_request_elsewhere() {
+        let server = "10.0.0.2:8002".parse().unwrap();
+        for (location, expected) in [
+            ("http://10.0.0.1:8002/a/b?c", true),
+            ("http://localhost:8001/a/b", true),
+            ("http://n1:8001", true),
+            ("http://localhost:8002/a/b", false),
+            ("/a/b", false),
+            ("https://example.invalid/", false),
+        ] {
+            let found = is_redirect(StatusCode::FOUND, Some(location), server, "/a/b?c");
+            assert_eq!(found, expected, "{location}");
+        }
     }
 }

@@ -248,6 +248,7 @@ mod tests {
             body: body.into(),
             is_whole: false,
             location: None,
+            is_redirect: false,
         };
         let api = format!("url = ''\n[ops.{}]\n{rules}", call.f());
         let rules = Rules::of_client(&ClientKind::Http(toml::from_str(&api).unwrap()));

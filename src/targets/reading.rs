@@ -1,6 +1,7 @@
 //! The one set of rules that reads the responses of the HTTP, gRPC and text clients.
 //!
-//! A response that no rule explains never counts as a success, and never as a missing key.
+//! A response that no rule explains never counts as a success, and never as a missing key. If it
+//! answers a read, its reason says so, and the runner asks whether a fault can account for it.
 
 pub(crate) mod matching;
 pub(crate) mod response;
@@ -21,12 +22,16 @@ use super::description::responses::{Responses, Rule, Selector};
 use super::encoding::Encoding;
 use super::json_calls::{self, Rows};
 use super::outcomes::{declined, declined_by_condition, in_doubt, unavailable};
+use crate::runner::unexplained::{CONFLICT, UNEXPLAINED};
 use matching::NotFound;
 use response::{Ending, Response};
 
 /// The 4xx codes that servers and proxies also send after applying a write: a timeout, a conflict
 /// between replicas, a full quota, and nginx's code for a closed connection.
 const HTTP_IN_DOUBT: [u16; 4] = [408, 409, 429, 499];
+
+/// Stores give these to the read of a key that has several versions.
+const HTTP_CONFLICTS: [u16; 2] = [300, 409];
 
 /// By `grpc/doc/statuscodes.md`, these say that the server has rejected or aborted a call. A
 /// library or a proxy can give any other code to a call that took effect, as tonic does with
@@ -81,7 +86,7 @@ impl Exchange<'_> {
     /// Like [`Self::judged`], for rules that give a result. An error must not pass for one, so a
     /// rule has to name its status.
     fn judged_strictly<'r>(self, rules: impl Iterator<Item = &'r Rule> + Clone) -> Option<bool> {
-        let is_good = self.response.has_good_status();
+        let is_good = self.response.has_good_status() && !self.response.promises_nothing();
         let trusted = rules
             .clone()
             .filter(|rule| is_good || rule.status.is_some());
@@ -136,7 +141,24 @@ impl Rules {
         {
             return unavailable(response);
         }
-        in_doubt(call, response)
+        match response.ending {
+            _ if self.says_error(exchange) => in_doubt(call, response),
+            Ending::Http(status) if call.is_read() && HTTP_CONFLICTS.contains(&status.as_u16()) => {
+                unavailable(format!("{CONFLICT}: {response}"))
+            }
+            _ if response.has_good_status() => unexplained(call, response),
+            _ => in_doubt(call, response),
+        }
+    }
+
+    /// For a response that is no success. A field that marks a success explains its absence too.
+    fn says_error(&self, exchange: Exchange<'_>) -> bool {
+        let has_field = |rule: &Rule| rule.applies_to(exchange.call.f()) && rule.field.is_some();
+        exchange.matches(&self.given.error)
+            || exchange.response.promises_nothing()
+            || exchange.response.has_good_status()
+                && exchange.response.document.is_some()
+                && self.given.ok.iter().any(has_field)
     }
 
     fn says_missing(&self, exchange: Exchange<'_>) -> bool {
@@ -158,10 +180,12 @@ impl Rules {
                 let word = response.text.trim_start_matches('+');
                 word.eq_ignore_ascii_case("ok")
             }
-            _ => response.has_good_status(),
+            _ => response.has_good_status() && !response.promises_nothing(),
         };
         let judged = exchange.judged_strictly(self.given.ok.iter());
-        judged.unwrap_or(by_default) && !exchange.matches(&self.given.error)
+        judged.unwrap_or(by_default)
+            && response.redirect.is_none()
+            && !exchange.matches(&self.given.error)
     }
 
     pub fn selector(&self, call: &Call) -> Option<&Selector> {
@@ -182,7 +206,7 @@ impl Rules {
             && !selector.base64
             && match &response.document {
                 Some(document) => document.is_string(),
-                None => response.is_whole && self.encoding.is_value(&response.text),
+                None => self.encoding.is_value(&response.text),
             };
         if is_value {
             return Ok(Cow::Owned(response.text.clone().into()));
@@ -204,8 +228,14 @@ impl Rules {
         let mut selected = match self.select(exchange) {
             Ok(selected) => Some(selected),
             Err(NotFound::Field) => None,
-            Err(NotFound::Pattern) => return in_doubt(call, response),
+            Err(NotFound::Pattern) => return unexplained(call, response),
         };
+        // Without a status, only its form tells a value from an error.
+        let has_pattern = selector.is_some_and(|own| own.text.is_some());
+        let may_be_error = matches!(response.ending, Ending::Line | Ending::Exit(_))
+            && exchange.judged(&self.given.ok).is_none()
+            && !(has_pattern && call.as_key_value().is_some())
+            && !selected.as_deref().is_some_and(has_form_of_value);
         if let Some(selected) = selected.as_mut().filter(|_| call.as_key_value().is_some()) {
             self.encoding.decode(call, selected.to_mut());
         }
@@ -214,27 +244,31 @@ impl Rules {
             return declined_by_condition(call, "the store answered 0");
         }
         let rows = self.rows.get(call.f()).cloned().unwrap_or_default();
-        // Without a status, only its form tells a value from an error.
-        let is_unconfirmed = matches!(response.ending, Ending::Line | Ending::Exit(_))
-            && exchange.judged(&self.given.ok).is_none();
-        let may_be_error = is_unconfirmed && selector.is_none_or(|own| own.text.is_none());
-        let may_be_cut = !response.is_whole && response.document.is_none();
-        let is_suspect = may_be_error || may_be_cut;
+        let is_in_field = selector.is_some_and(|own| own.field.iter().any(|at| !at.is_empty()));
         match json_calls::outcome(call, &rows, selected.as_deref()) {
             // In `key-value`, a string describes a value that nobody wrote.
-            Ok(Outcome::Ok(Some(Value::Str(_)))) if is_suspect && call.as_key_value().is_some() => {
-                in_doubt(call, response)
+            Ok(Outcome::Ok(Some(Value::Str(_))))
+                if may_be_error && call.as_key_value().is_some() =>
+            {
+                unexplained(call, response)
+            }
+            Ok(Outcome::Ok(Some(Value::Int(number))))
+                if call.as_key_value().is_some() && !is_in_field =>
+            {
+                Outcome::Ok(Some(self.encoding.within(number, &response.margins)))
             }
             Ok(outcome) => outcome,
             // An unset string is empty, and no number is.
             Err(_) if is_message && is_found.is_none() && is_empty(selected.as_deref()) => {
                 missing(call, response)
             }
-            Err(_) if is_unconfirmed => in_doubt(call, response),
-            Err(lack) if !response.is_whole && is_unfinished(&response.text) => {
-                in_doubt(call, lack.problem(&response.text))
+            Err(_) if may_be_error || !response.is_whole && is_unfinished(&response.text) => {
+                unexplained(call, response)
             }
-            Err(lack) => Outcome::Malformed(lack.problem(&response.text)),
+            Err(lack) => Outcome::Malformed(format!(
+                "{}. If that response is an error, describe it under `responses.error`",
+                lack.problem(&response.text)
+            )),
         }
     }
 
@@ -253,6 +287,32 @@ impl Rules {
 
 fn has_result(call: &Call) -> bool {
     call.returned(None).is_err()
+}
+
+/// Every value that a workload writes begins with a digit, and a message consists of words.
+fn has_form_of_value(result: &Json) -> bool {
+    let Json::String(text) = result else {
+        return result.is_number() || result.is_array();
+    };
+    let start = text.trim_start_matches('"');
+    !text.is_empty()
+        && !text.contains(' ')
+        && (start.starts_with(|first: char| first.is_ascii_digit())
+            || !text.contains(char::is_alphabetic))
+}
+
+/// A store may refuse the odd keys of `key-value` in any words.
+fn unexplained(call: &Call, response: &Response) -> Outcome {
+    let is_odd = |name| {
+        let key = json_calls::argument(call, name).unwrap_or_default();
+        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-.".contains(letter);
+        key.as_str().is_some_and(|key| !key.chars().all(is_plain))
+    };
+    if call.is_read() && !["key", "from", "to"].into_iter().any(is_odd) {
+        unavailable(format!("{UNEXPLAINED}: {}", response.quoted()))
+    } else {
+        in_doubt(call, response)
+    }
 }
 
 fn is_empty(result: Option<&Json>) -> bool {

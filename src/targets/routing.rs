@@ -153,6 +153,7 @@ pub(super) struct Routed {
     /// The node whose connection holds any lock.
     last_updated: NodeId,
     was_refused: bool,
+    has_open_end: bool,
     unanswered: Option<Sent>,
 }
 
@@ -171,6 +172,7 @@ impl Routed {
             last_node: own,
             last_updated: own,
             was_refused: false,
+            has_open_end: false,
             unanswered: None,
         }
     }
@@ -205,6 +207,7 @@ impl Routed {
         let outcome = self.clients[node.0].call(call).await;
         self.unanswered = None;
         let response = response_of(&mut *self.clients[node.0], &outcome);
+        self.has_open_end = response.as_ref().is_some_and(|own| !own.is_whole);
         // An error for a conditional update may only say that its condition was false.
         let may_be_declined = call.contrary().is_some()
             && response
@@ -300,6 +303,10 @@ impl Client for Routed {
 
     fn was_refused(&self) -> bool {
         self.was_refused
+    }
+
+    fn has_open_end(&self) -> bool {
+        self.has_open_end
     }
 
     fn until_lock_lost(&mut self) -> BoxFuture<'_, ()> {

@@ -64,6 +64,8 @@ pub(crate) struct Samples {
     /// The plain writes and reads. Those of each node are in the order of its calls.
     pub samples: Vec<Sample>,
     pub tries: Vec<Try>,
+    /// The read of an empty value that the text client has written.
+    pub empty: Option<Sample>,
 }
 
 impl Sample {
@@ -132,8 +134,10 @@ impl<'a> Survey<'a> {
         let mut rounds = 0;
         while !self.is_after_election {
             if Instant::now() >= deadline || rounds > 0 && self.is_hopeless() {
-                let (samples, tries) = (self.samples.into_inner(), Vec::new());
-                return Samples { samples, tries };
+                return Samples {
+                    samples: self.samples.into_inner(),
+                    ..Samples::default()
+                };
             }
             self.write_each(0, 1).await;
             sleep(ELECTION_POLL).await;
@@ -157,21 +161,55 @@ impl<'a> Survey<'a> {
             self.read_each(written.clone()).await;
         }
         let samples = self.samples.lock().clone();
-        let tries = self.try_other_updates(&samples, unwritten + 2).await;
-        Samples { samples, tries }
+        let is_shown = |write: &&Sample| samples.iter().any(|read| read.shows(write));
+        let (mut tries, mut empty) = (Vec::new(), None);
+        if let Some(write) = samples.iter().rfind(is_shown) {
+            let leader = &self.locations[write.node.0];
+            empty = self.try_empty_value(leader, unwritten + 2).await;
+            tries = self.try_other_updates(leader, unwritten + 3).await;
+        }
+        Samples {
+            samples,
+            tries,
+            empty,
+        }
     }
 
-    /// Uses keys from `key` on. Returns nothing unless one node takes writes throughout.
-    async fn try_other_updates(&self, samples: &[Sample], key: usize) -> Vec<Try> {
+    /// Shows whether the store keeps the quotes that stand for the empty value.
+    async fn try_empty_value(&self, location: &ClientLocation, key: usize) -> Option<Sample> {
+        let first = self.samples.lock().len();
+        if self.keys != SpareKeys::Strings
+            || !self.target.shared.rules.encoding.has_stand_in
+            || !self
+                .write_until_shown(location, key, self.next_value())
+                .await
+        {
+            return None;
+        }
+        let (old, deadline) = (
+            self.samples.lock()[first].clone(),
+            Instant::now() + SHOWN_WITHIN,
+        );
+        let last = || self.samples.lock().last().cloned();
+        let write = self.keys.write(key, Payload::EMPTY.0);
+        self.make(location, vec![write]).await;
+        let is_written = last()?.outcome == Outcome::Ok(None);
+        while is_written && Instant::now() < deadline {
+            self.make(location, vec![self.keys.read(key)]).await;
+            if !last()?.shows(&old) {
+                return last();
+            }
+            sleep(ELECTION_POLL).await;
+        }
+        None
+    }
+
+    /// Uses keys from `key` on. Returns nothing unless the node takes writes throughout.
+    async fn try_other_updates(&self, location: &ClientLocation, key: usize) -> Vec<Try> {
         let values = [(); 3].map(|()| self.next_value());
         let mut updates = self.keys.other_updates(key, values);
         let description = &self.target.description;
         updates.retain(|(call, _)| description.client.has_ops() && description.supports(call));
-        let is_shown = |write: &&Sample| samples.iter().any(|read| read.shows(write));
-        let Some(leader) = samples.iter().rfind(is_shown) else {
-            return Vec::new();
-        };
-        let location = &self.locations[leader.node.0];
         if updates.is_empty() || !self.write_until_shown(location, key, values[1]).await {
             return Vec::new();
         }

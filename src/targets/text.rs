@@ -6,11 +6,12 @@ mod tcp;
 use std::collections::BTreeMap;
 
 use faultbench_checkers::Value;
+use faultbench_workloads::key_value::KeyValueCall;
 use faultbench_workloads::{Call, Outcome};
 use futures_util::future::BoxFuture;
-use serde_json::Value as Json;
 
-use super::description::text::TextApi;
+use super::description::text::{TextApi, is_json};
+use super::encoding::EMPTY;
 use super::json_calls::plain;
 use super::location::ClientLocation;
 use super::outcomes::unsupported;
@@ -27,8 +28,6 @@ use tcp::{Received, Server};
 /// How the error for a response without an end begins.
 pub(crate) const UNFINISHED: &str = "the response has no end";
 
-/// A placeholder must stay one word. `key-value` reads this as the empty value.
-const EMPTY: &str = "\"\"";
 /// The characters of keys that would end a word or a line, and others that no key has. They keep
 /// the keys in their order.
 const STAND_INS: [(char, char); 4] = [('\0', '!'), ('\r', '+'), ('\n', '~'), (' ', '_')];
@@ -78,23 +77,35 @@ impl TextClient {
         })
     }
 
-    /// In a request that is JSON, placeholders expand to JSON, and otherwise to plain text.
     fn expand(&self, text: &str, call: &Call) -> String {
         let argument = |name: &str| self.session.argument(call, name);
-        if text.starts_with("{\"") || text.starts_with("{ ") || text.starts_with("[\"") {
+        if is_json(text) {
             return Template::of(text).render_json(argument);
         }
-        Template::of(text).render(|name| {
-            Some(match argument(name)? {
-                other if call.as_key_value().is_none() => plain(&other).into_owned(),
-                Json::String(text) if text.is_empty() => EMPTY.to_owned(),
-                Json::String(text) => replaced(&text, STAND_INS),
-                other => plain(&other).into_owned(),
-            })
+        let word = |name: &str| {
+            let own = plain(&argument(name)?).into_owned();
+            let is_quoted = text.contains(&format!("\"{{{name}}}\""));
+            let needs_word = own.is_empty() && call.as_key_value().is_some() && !is_quoted;
+            Some(if needs_word { EMPTY.to_owned() } else { own })
+        };
+        Template::of(text).render(|name| match name {
+            "length" => Some(word("value")?.len().to_string()),
+            _ => word(name),
         })
     }
 
+    /// The rules see the keys as the store does.
     async fn make(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
+        match call.as_key_value() {
+            Some(own) if self.session.rules.encoding.has_stand_in => {
+                let outcome = self.ask(&with_stand_ins(own.clone())).await?;
+                Ok(with_own_keys(outcome))
+            }
+            _ => self.ask(call).await,
+        }
+    }
+
+    async fn ask(&mut self, call: &Call) -> Result<Outcome, NoResponse> {
         self.session.begin_call();
         let f = call.f();
         let request = match (self.requests.get(f), call) {
@@ -117,13 +128,12 @@ impl TextClient {
             }
         };
         match received {
-            Received::Complete(response) => {
-                Ok(with_own_keys(call, self.session.outcome(call, response)))
-            }
+            Received::Complete(response) => Ok(self.session.outcome(call, response)),
             Received::Unfinished(response) => {
                 let response = self.session.response.insert(response);
                 Err(NoResponse::InDoubt(format!(
-                    "{UNFINISHED}: {response}. If that is all, set `end` in [client.text]"
+                    "{UNFINISHED}: {response}. If that is all, set `end` in [client.text], as \
+                     `probe --update` does"
                 )))
             }
         }
@@ -140,9 +150,25 @@ fn replaced(text: &str, pairs: [(char, char); 4]) -> String {
     text.chars().map(other).collect()
 }
 
+fn with_stand_ins(mut call: KeyValueCall) -> Call {
+    let keys = match &mut call {
+        KeyValueCall::Read { key }
+        | KeyValueCall::Write { key, .. }
+        | KeyValueCall::Delete { key }
+        | KeyValueCall::PutIfAbsent { key, .. }
+        | KeyValueCall::Cas { key, .. }
+        | KeyValueCall::PutWithTtl { key, .. } => vec![key],
+        KeyValueCall::Scan { from, to } => vec![from, to],
+    };
+    for key in keys {
+        *key = replaced(key, STAND_INS);
+    }
+    call.into()
+}
+
 /// Gives the keys of a scan their own characters back.
-fn with_own_keys(call: &Call, mut outcome: Outcome) -> Outcome {
-    if let (Some(_), Outcome::Ok(Some(Value::List(rows)))) = (call.as_key_value(), &mut outcome) {
+fn with_own_keys(mut outcome: Outcome) -> Outcome {
+    if let Outcome::Ok(Some(Value::List(rows))) = &mut outcome {
         for row in rows {
             if let Value::List(row) = row
                 && let Some(key) = row[0].as_name()

@@ -16,6 +16,7 @@ use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::runner::steps::ProblemKind;
 use crate::runner::steps::RunStep;
+use crate::runner::unexplained::about_conflict;
 use crate::topology::Topology;
 
 /// The minimum number of values read per run. With this many reads, a bug that affects 10% of
@@ -52,6 +53,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         );
         return part;
     }
+    part.add(Cause::Unexplained, findings.facts.and_then(unexplained));
     part.add(
         Cause::FunctionNeverSucceeded,
         findings.facts.and_then(asked::each_call),
@@ -94,6 +96,12 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         part.add(Cause::TooFewReads, unexposed);
     }
     part
+}
+
+fn unexplained(facts: &RunFacts) -> Option<String> {
+    let mut problems = facts.steps.problems();
+    let conflict = problems.find_map(|problem| about_conflict(&problem.text));
+    facts.unexplained.clone().or(conflict)
 }
 
 /// Where only the final reads count, one of them must find a write that each kind of fault could

@@ -2,6 +2,7 @@
 
 use super::{Cause, Part, VerdictInputs};
 use crate::runner::steps::ProblemKind;
+use crate::runner::unexplained::about_conflict;
 
 /// Lists everything that the store did wrong by itself. These problems do not depend on time.
 pub fn failures(findings: &VerdictInputs<'_>) -> Part {
@@ -46,6 +47,8 @@ pub fn unserved<'a>(
     facts
         .flat_map(|it| it.steps.problems())
         .filter_map(move |it| match it.kind {
+            // A store may keep several versions of a key, so that is a problem of coverage.
+            ProblemKind::Unserved if about_conflict(&it.text).is_some() => None,
             ProblemKind::Unserved => Some((false, it.text.clone())),
             ProblemKind::ClientEnded => Some((untouched, it.text.clone())),
             _ => None,

@@ -44,6 +44,8 @@ pub enum Cause {
     Incomplete,
     /// This machine has run out of something, or has refused something that the nodes need.
     HostFailed,
+    /// A read got a response that neither a rule of the target file nor a fault explains.
+    Unexplained,
     #[serde(other)]
     Other,
 }

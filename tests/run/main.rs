@@ -77,6 +77,8 @@ mod regressions;
 mod released;
 mod requests;
 #[cfg(target_os = "linux")]
+mod responses;
+#[cfg(target_os = "linux")]
 mod roles;
 #[cfg(target_os = "linux")]
 mod saboteurs;
@@ -178,6 +180,7 @@ fn main() -> std::process::ExitCode {
         released::findings::TESTS,
         own_store::TESTS,
         leaders::TESTS,
+        responses::TESTS,
         promises::TESTS,
         start_commands::TESTS,
         sql::TESTS,

@@ -256,6 +256,13 @@ impl System for Hosts {
         is_program.then(|| log::failure_excerpt(&[log]))
     }
 
+    /// A store stays locked while it is being stopped, and a start takes longer than a call.
+    fn may_have_ended(&self, node: NodeId, _since: std::time::Instant) -> bool {
+        self.stores[node.0]
+            .try_lock()
+            .is_none_or(|store| store.down)
+    }
+
     fn expiry(&self) -> Tolerance {
         self.target.description.expiry.tolerance()
     }

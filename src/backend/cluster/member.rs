@@ -83,7 +83,9 @@ pub struct State {
     pub log_starts: Vec<[u64; 2]>,
     paused: bool,
     /// The node was sent SIGTERM, and [`Member::stop`] is waiting for it to exit.
-    ending: bool,
+    pub ending: bool,
+    /// When one of its processes was last known to have ended.
+    pub last_end: Option<Instant>,
     /// A fault has stopped the node, and will start it again.
     pub is_held_down: bool,
     pub disk: DiskState,
@@ -283,6 +285,7 @@ impl State {
                 continue;
             };
             let killed = process.kill();
+            self.last_end = Some(Instant::now());
             let killed = killed.map_err(|error| format!("cannot stop {node}: {error}"))?;
             self.was_ended_by_signal |= killed.status.code().is_none();
             let others = match killed.processes.saturating_sub(1) {
@@ -428,6 +431,7 @@ impl State {
                 continue;
             };
             *slot = None;
+            self.last_end = Some(Instant::now());
             all.push(Exit {
                 process,
                 status,

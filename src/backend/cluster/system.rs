@@ -54,6 +54,13 @@ impl System for Cluster {
         member.exit.is_some() && !member.crashes.is_empty()
     }
 
+    fn may_have_ended(&self, node: NodeId, since: std::time::Instant) -> bool {
+        self.watch();
+        let mut members = self.members.iter();
+        let is_ending = self.members[node.0].lock().ending;
+        is_ending || members.any(|member| member.lock().last_end >= Some(since))
+    }
+
     fn cpu_use(&self, node: NodeId) -> Option<CpuUse> {
         Some(self.members[node.0].lock().cpu_use())
     }

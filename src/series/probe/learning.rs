@@ -31,11 +31,15 @@ const LIKE_A_NODE_THAT_IS_DOWN: &str = "the program may exit with the same code 
     or hangs, so a follower that never recovers can go unnoticed. If the program's text tells the \
     two apart, add a `text` to `responses.not-leader`";
 
+const WITHOUT_END: &str = "nothing shows where a response ends: `end` in [client.text] marks no \
+    place in it, and the store keeps the connection open. Correct `end`, or let the store end each \
+    response with a newline";
+
 const ZERO_IS_MISSING: &str = "the store answers alike for the value 0 and a missing key, but \
     workloads write 0. Put a digit before each value in the requests, as in 1{value}, remove \
     `responses.value`, and probe again";
-const EMPTY_IS_MISSING: &str = "the store answers alike for an empty value and a missing key, but \
-    `key-value` writes empty values. Remove it from `workloads`, and use `register`";
+const EMPTY_IS_MISSING: &str = "the store answers alike for an empty value and a missing key, or not \
+    at all, but `key-value` writes empty values. Remove it from `workloads`, and use `register`";
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Learned {
@@ -98,7 +102,7 @@ pub(crate) fn learn(target: &Description, nodes: &Topology, surveyed: &Samples) 
     if samples.iter().any(|write| is_shown(write, samples)) {
         let selector = learner.learn_value();
         learner.learn_missing(selector.as_ref());
-        learner.check_zero(selector.as_ref());
+        learner.check_zero(selector.as_ref(), surveyed.empty.as_ref());
         learner.learn_refusals();
         learner.learn_errors();
         learner.learn_declined();
@@ -161,14 +165,22 @@ impl<'a> Learner<'a> {
             Outcome::Info(why) => why.starts_with(UNFINISHED),
             _ => false,
         };
-        if matches!(&self.target.client, ClientKind::Text(api) if api.end.is_none())
-            && samples.iter().any(is_unfinished)
-        {
-            let reason = "The responses have no newline, so the first bytes are all.".to_owned();
+        let ClientKind::Text(api) = &self.target.client else {
+            return;
+        };
+        if !samples.iter().any(is_unfinished) {
+            return;
+        }
+        let mut answered = samples.iter().filter(|sample| sample.response.is_some());
+        if api.end.is_none() {
+            let reason = "The responses end without a newline.".to_owned();
             self.learned
                 .lines
-                .push(Line::new("client.text.end", &".", reason));
+                .push(Line::new("client.text.end", &"", reason));
             self.learned.is_incomplete = true;
+        } else if answered.all(|sample| sample.call.is_read() || is_unfinished(sample)) {
+            self.learned.is_unfit = true;
+            self.learned.notes.push(WITHOUT_END.to_owned());
         }
     }
 
@@ -252,16 +264,17 @@ impl<'a> Learner<'a> {
     }
 
     /// Workloads write 0 or an empty string, which must not look like a missing key.
-    fn check_zero(&mut self, selector: Option<&Selector>) {
+    fn check_zero(&mut self, selector: Option<&Selector>, empty: Option<&Sample>) {
         let Some((read, _)) = self.evidence.values.last() else {
             return;
         };
-        let (zero, note) = match (read.sample.call.as_key_value(), &self.target.client) {
+        // A store that keeps the quotes which stand for the empty value never has to show it.
+        let is_blank = |read: &Sample| read.outcome != Outcome::Ok(Some(Value::Int(0)));
+        let (zero, note) = match read.sample.call.as_key_value() {
             _ if self.target.stale_reads => return,
-            (None, _) => ("0", ZERO_IS_MISSING),
-            // It sends an empty value as a pair of quotes.
-            (Some(_), ClientKind::Text(_)) => return,
-            (Some(_), _) => ("", EMPTY_IS_MISSING),
+            None => ("0", ZERO_IS_MISSING),
+            Some(_) if self.rules.encoding.has_stand_in && !empty.is_some_and(is_blank) => return,
+            Some(_) => ("", EMPTY_IS_MISSING),
         };
         let pointer = selector.and_then(|selector| selector.field.as_deref());
         let is_missing = |(read, response): (&Sample, Response)| {
@@ -270,7 +283,11 @@ impl<'a> Learner<'a> {
                     && missing.exact_rule(pointer).matches(&read.call, &response)
             })
         };
-        if self.read_of(zero).is_some_and(is_missing) {
+        let is_silence = |(_, response): &(&Sample, Response)| {
+            response.text.is_empty() && empty.is_some_and(|read| read.response.is_none())
+        };
+        let read = self.read_of(zero);
+        if read.as_ref().is_some_and(is_silence) || read.is_some_and(is_missing) {
             self.learned.is_unfit = true;
             self.learned.notes.push(note.to_owned());
         }

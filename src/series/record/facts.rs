@@ -48,7 +48,10 @@ pub(super) fn is_suspect(results: &Results) -> bool {
     let is_unread = |it: &Report| it.has_unread_assertions() || it.figures.contains_key(HUNG);
     is_deaf
         || is_doubted
-        || verdict.cause() == Some(Cause::UpdatesDeclined)
+        || matches!(
+            verdict.cause(),
+            Some(Cause::UpdatesDeclined | Cause::Unexplained)
+        )
         || results.report.as_ref().is_some_and(is_unread)
 }
 

@@ -23,12 +23,24 @@ pub struct TextApi {
     /// What follows each request over TCP. The default is a newline.
     pub(crate) newline: Option<String>,
     /// A regular expression that is found once a response over TCP is complete. The default is a
-    /// newline.
+    /// newline. It is empty if the responses end with nothing.
     #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub(crate) end: Option<Pattern>,
 }
 
+/// In such a request, placeholders expand to JSON, and otherwise to words.
+pub(crate) fn is_json(request: &str) -> bool {
+    ["{\"", "{ ", "[\""]
+        .iter()
+        .any(|start| request.starts_with(start))
+}
+
 impl TextApi {
+    pub(crate) fn sends_words(&self) -> bool {
+        let mut requests = self.ops.values();
+        requests.any(|request| !is_json(&request.render(|_| None)))
+    }
+
     pub(super) fn check(&self) -> Result<(), String> {
         let uses_tcp = self.tcp.is_some() || self.newline.is_some() || self.end.is_some();
         if uses_tcp && !self.command.is_empty() {

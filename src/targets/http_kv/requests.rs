@@ -2,7 +2,7 @@
 
 use faultbench_checkers::Value;
 use faultbench_workloads::grammar::refusal;
-use hyper::{Method, StatusCode};
+use hyper::StatusCode;
 
 use crate::targets::description::http::HttpOp;
 use crate::targets::http::{Answer, Http, HttpError, parse_request};
@@ -12,8 +12,6 @@ use crate::targets::responses::{NoResponse, body, record, text};
 
 /// The 4xx codes that depend on timing: timeouts, locks and quotas.
 const IN_DOUBT: [u16; 6] = [408, 421, 423, 425, 429, 499];
-/// A follower sends its clients to the leader with these.
-const REDIRECTS: [u16; 2] = [307, 308];
 
 pub async fn ask(
     http: &mut Http,
@@ -25,10 +23,8 @@ pub async fn ask(
     for request in requests {
         let (method, path, body) =
             parse_request(request).map_err(|it| NoResponse::invalid(request, it))?;
-        let is_head = method == Method::HEAD;
         let response = match http.ask(method, path, body.into()).await {
-            Ok(mut answer) => {
-                answer.is_whole |= is_head || answer.status == StatusCode::NO_CONTENT;
+            Ok(answer) => {
                 check_leader(Response::of_http(&answer)).and_then(|()| response(rules, &answer))
             }
             Err(HttpError::NotSent(why)) => Err(NoResponse::NoEffect(why)),
@@ -49,12 +45,9 @@ fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
         document().is_some_and(|document| document.pointer(pointer).is_some_and(is_set))
     };
     let described = || Response::of_http(answer).to_string();
-    if rules
-        .unavailable
-        .as_deref()
-        .unwrap_or(&REDIRECTS)
-        .contains(&code)
-    {
+    // With 303, a follower may also point to the result of a write that it has passed on.
+    let is_sent_away = answer.is_redirect && status != StatusCode::SEE_OTHER;
+    if (rules.unavailable.as_ref()).map_or(is_sent_away, |codes| codes.contains(&code)) {
         Err(NoResponse::NoEffect(described()))
     } else if rules.declined.contains(&code)
         || status.is_client_error() && !IN_DOUBT.contains(&code)
@@ -63,12 +56,10 @@ fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
             format!("{status} {}", text(&answer.body)).trim_end(),
         ))
     } else if !status.is_success() && !status.is_redirection()
+        || answer.is_redirect && !is_sent_away
         || rules.error.as_ref().is_some_and(has_error)
     {
         Err(NoResponse::InDoubt(described()))
-    } else if !answer.is_whole && document().is_none() {
-        let why = "the response may be cut off, because it has no length and is not JSON";
-        Err(NoResponse::InDoubt(why.to_owned()))
     } else {
         let fields = [
             ("status", Value::Int(code.into())),
@@ -92,6 +83,7 @@ fn response(rules: &HttpOp, answer: &Answer) -> Result<Value, NoResponse> {
 
 #[cfg(test)]
 mod tests {
+    use hyper::Method;
     use serde_json::json;
 
     use super::*;
@@ -109,10 +101,12 @@ mod tests {
         let responses = Value::List(asked(&two, &["200 OK", "404 No"]).await.unwrap());
         let expected = json!([{ "status": 200, "body": [1] }, { "error": "404 Not Found [1]" }]);
         assert_eq!(crate::targets::json::of(&responses), expected);
-        assert!(matches!(
-            asked(&two, &["307 Go"]).await,
-            Err(NoResponse::NoEffect(_))
-        ));
+        for status in ["307 Go", "302 Go\r\nLocation: http://n1:1/a"] {
+            assert!(matches!(
+                asked(&two, &[status]).await,
+                Err(NoResponse::NoEffect(_))
+            ));
+        }
         for statuses in [&["200 OK", "307 Go"][..], &["503 No"], &["429 No"]] {
             assert!(matches!(
                 asked(&two, statuses).await,

@@ -14,9 +14,11 @@ pub(crate) struct Response {
     pub ending: Ending,
     /// The body, without the white space around it.
     pub text: String,
+    /// The white space before and after it.
+    pub margins: [String; 2],
     /// The body, if it is JSON.
     pub document: Option<Json>,
-    /// False if a server that was killed may have sent only a part of it.
+    /// False if only the end of its connection has ended it, which a kill brings about too.
     pub is_whole: bool,
     /// Present if the protocol itself says that another node leads. It may be empty.
     pub redirect: Option<String>,
@@ -38,25 +40,37 @@ pub(crate) enum Ending {
 
 impl Response {
     pub fn new(ending: Ending, text: &str) -> Response {
+        let (before, rest) = text.split_at(text.len() - text.trim_start().len());
+        let (inner, after) = rest.split_at(rest.trim_end().len());
         Response {
             ending,
-            text: text.trim().to_owned(),
+            text: inner.to_owned(),
+            margins: [before, after].map(str::to_owned),
             document: serde_json::from_str(text).ok(),
             is_whole: true,
             redirect: None,
         }
     }
 
+    /// A response that has neither a length nor a mark at its end. A JSON object or list still
+    /// shows where it ends.
+    pub fn without_end(ending: Ending, text: &str) -> Response {
+        let response = Response::new(ending, text);
+        let has_brackets = |document: &Json| document.is_object() || document.is_array();
+        Response {
+            is_whole: response.document.as_ref().is_some_and(has_brackets),
+            ..response
+        }
+    }
+
     pub fn of_http(answer: &Answer) -> Response {
-        let redirect = match answer.status.as_u16() {
-            307 | 308 => Some(answer.location.clone().unwrap_or_default()),
-            _ => None,
-        };
+        let new = if answer.is_whole { Response::new } else { Response::without_end };
         let text = String::from_utf8_lossy(&answer.body);
         Response {
-            is_whole: answer.is_whole,
-            redirect,
-            ..Response::new(Ending::Http(answer.status), &text)
+            redirect: answer
+                .is_redirect
+                .then(|| answer.location.clone().unwrap_or_default()),
+            ..new(Ending::Http(answer.status), &text)
         }
     }
 
@@ -64,6 +78,7 @@ impl Response {
         Response {
             ending: Ending::Grpc(None),
             text: message.to_string(),
+            margins: Default::default(),
             document: Some(message),
             is_whole: true,
             redirect: None,
@@ -89,6 +104,11 @@ impl Response {
             Ending::Line => true,
             Ending::Error => false,
         }
+    }
+
+    /// Whether the protocol says only that the store has received the request.
+    pub fn promises_nothing(&self) -> bool {
+        self.ending == Ending::Http(hyper::StatusCode::ACCEPTED)
     }
 
     /// The status, if there is one, and the start and the end of the body.

@@ -30,6 +30,7 @@ impl Rules {
         match client {
             ClientKind::Http(api) => api.ops.iter().for_each(|(f, op)| rules.add_http(f, op)),
             ClientKind::Grpc(api) => api.ops.iter().for_each(|(f, op)| rules.add_grpc(f, op)),
+            ClientKind::Text(api) => rules.encoding.has_stand_in = api.sends_words(),
             _ => {}
         }
         rules

@@ -10,10 +10,15 @@ use super::commands::{Done, Durability, perform};
 use super::wire::Wire;
 use crate::runner::client::Client;
 use crate::targets::location::ClientLocation;
-use crate::targets::outcomes::{declined, unavailable};
+use crate::targets::outcomes::{declined, in_doubt, unavailable};
 use crate::targets::reading::Rules;
+use crate::targets::reading::response::{Ending, Response};
 use crate::targets::session::NodeClient;
 use crate::topology::node::NodeId;
+
+/// Redis gives these errors before it runs a command. Other stores also give them for a write that
+/// has lost its leader or its quorum, and may still commit.
+const ABOUT_THE_CLUSTER: [&str; 4] = ["CLUSTERDOWN", "MASTERDOWN", "NOREPLICAS", "TRYAGAIN"];
 
 /// Parses the URL of a `redis` client. The error omits the URL, which may contain a password.
 pub fn server(url: &str) -> Result<SocketAddr, String> {
@@ -47,6 +52,12 @@ impl RespClient {
         RespClient { rules, ..self }
     }
 
+    fn may_have_had_effect(&self, call: &Call, error: &str) -> bool {
+        let response = Response::new(Ending::Error, error);
+        ABOUT_THE_CLUSTER.iter().any(|code| error.starts_with(code))
+            && !self.rules.says_unavailable(call, &response)
+    }
+
     async fn make(&mut self, call: &Call) -> Outcome {
         let is_local = matches!(call, Call::Grammar { call } if call.is_local());
         if is_local && self.contacted() != Some(self.location.node) {
@@ -63,6 +74,7 @@ impl RespClient {
             },
         };
         match perform(&mut connection, call, Durability::default()).await {
+            Done::Refused(error) if self.may_have_had_effect(call, &error) => in_doubt(call, error),
             Done::Refused(error) => unavailable(error),
             Done::Outcome(outcome) => {
                 if matches!(outcome, Outcome::Ok(_)) {
@@ -83,5 +95,33 @@ impl Client for RespClient {
 
     fn call<'a>(&'a mut self, call: &'a Call) -> BoxFuture<'a, Outcome> {
         Box::pin(self.make(call))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::targets::mock_server::{fixed, location};
+
+    #[tokio::test]
+    async fn an_error_about_the_cluster_is_definite_only_by_a_rule() {
+        for (error, rules, is_definite) in [
+            ("CLUSTERDOWN no leader", "", false),
+            (
+                "CLUSTERDOWN no leader",
+                "unavailable.text = '^CLUSTER'",
+                true,
+            ),
+            ("LOADING the log", "", true),
+        ] {
+            let location = location(vec![vec![fixed(format!("-{error}\r\n"))]]).await;
+            let mut own = Rules::default();
+            own.given = toml::from_str(rules).unwrap();
+            let mut client = RespClient::new(location.server(), location).with_rules(own.into());
+            let outcome = client.make(&Call::Write { key: 1, value: 2 }).await;
+            let expected =
+                if is_definite { unavailable(error) } else { Outcome::Info(error.into()) };
+            assert_eq!(outcome, expected);
+        }
     }
 }

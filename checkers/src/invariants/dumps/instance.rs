@@ -44,7 +44,7 @@ pub(super) struct Instance {
     pub of_other_nodes: Vec<Reads>,
     pub refusals: Vec<(u64, Option<String>)>,
     pub shared_read: Option<String>,
-    /// The repeats of its last dump, if it has waited for a lifetime. They are no evidence of noise.
+    /// The repeats of its last dump while it waited for a lifetime. They are no evidence of noise.
     pub waited: Vec<Reads>,
 }
 

@@ -18,7 +18,7 @@ const DOWN_WITHIN: Duration = Duration::from_secs(40);
 #[derive(Default)]
 pub struct Store {
     paused: bool,
-    down: bool,
+    pub down: bool,
     /// The number of times that this run has stopped the store.
     incarnation: u64,
     /// The processes that should be running, as `PID:START_TIME` words. Empty if not known yet.

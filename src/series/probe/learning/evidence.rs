@@ -3,6 +3,7 @@
 use super::forms::Heard;
 use super::refusals::{Clarity, Mark, marks};
 use super::words::PASSED_ON;
+use crate::targets::reading::response::Ending;
 use crate::targets::survey::{Effect, Sample, Try};
 
 #[derive(Default)]
@@ -83,12 +84,20 @@ impl<'a> Evidence<'a> {
 
     /// `effective` has the writes that a read has shown.
     fn sort_out(&mut self, effective: Vec<Heard<'a>>, unexplained: Vec<Heard<'a>>) {
-        // A leader may refuse a write that it then commits, but only rarely.
-        let good = Vec::from_iter(
-            effective
+        // A leader may answer each write with 303. Otherwise only followers do.
+        let is_see_other = |heard: &Heard<'_>| {
+            heard.response.ending == Ending::Http(hyper::StatusCode::SEE_OTHER)
+                && heard.response.redirect.is_none()
+        };
+        let sees_other = effective.iter().any(is_see_other)
+            && !effective
                 .iter()
-                .filter(|write| write.response.has_good_status()),
-        );
+                .any(|write| write.response.has_good_status());
+        let has_good_status = |heard: &Heard<'_>| {
+            heard.response.has_good_status() || sees_other && is_see_other(heard)
+        };
+        // A leader may refuse a write that it then commits, but only rarely.
+        let good = Vec::from_iter(effective.iter().filter(|write| has_good_status(write)));
         let matched = |write: &&&Heard<'a>| {
             let rule = write.exact_rule(None);
             good.iter().filter(|other| other.matches(&rule)).count()
@@ -96,7 +105,7 @@ impl<'a> Evidence<'a> {
         let usual = good.iter().max_by_key(matched).map(|write| **write);
         let success_marks = usual.map(Heard::success_marks).unwrap_or_default();
         let says_success = |write: Heard<'a>| {
-            write.response.has_good_status()
+            has_good_status(&write)
                 && !write.is_read()
                 && !success_marks.is_empty()
                 && success_marks.iter().all(|mark| write.matches(mark))
@@ -120,7 +129,7 @@ impl<'a> Evidence<'a> {
                     self.early_refusals.push(Refusal { heard, marks });
                 }
             } else if !heard.is_read()
-                && heard.response.has_good_status()
+                && has_good_status(&heard)
                 && (heard.sample.is_after_election || is_effective)
             {
                 self.acknowledged.push(heard);

@@ -3,13 +3,14 @@
 use faultbench_workloads::{Failure, Outcome};
 
 use super::Learner;
+use super::evidence::Evidence;
 use super::forms::{Heard, pattern};
 use super::words::CONFLICT;
 use crate::targets::description::responses::{Rule, Selector};
 use crate::targets::reading::matching::ANY;
 use crate::targets::reading::response::Ending;
 
-impl Learner<'_> {
+impl<'a> Learner<'a> {
     /// A declined operation has certainly had no effect, so the response must say more than no.
     pub(super) fn learn_declined(&mut self) {
         let mut rules = Vec::new();
@@ -79,8 +80,7 @@ impl Learner<'_> {
                     .chain(&given.error)
                     .any(|rule| rule.applies_to(f))
         };
-        let mut groups = vec![evidence.acknowledged.clone()];
-        groups.extend(evidence.other_updates.iter().map(|update| vec![*update]));
+        let (groups, note) = self.successes_by_function();
         let (mut rules, mut misread) = (Vec::new(), None);
         for all in &groups {
             let call = &all[0].sample.call;
@@ -99,14 +99,53 @@ impl Learner<'_> {
             }
             misread = misread.or(wrong);
         }
+        let mut for_reads = Vec::new();
         if is_unguarded("read") {
-            rules.extend(self.rules_for_reads(selector, &failures));
+            for_reads = self.rules_for_reads(selector, &failures);
         }
+        if for_reads.is_empty() && !given.ok.iter().any(|rule| rule.applies_to("read")) {
+            for_reads.extend(self.word_before_values(&failures));
+        }
+        rules.extend(for_reads);
+        self.learned.notes.extend(note);
         let rules = shared(rules, self.target.client.functions().len());
         let has_remedy = self.add(("ok", |all| &all.ok), rules, ("a finished write", write));
         if let Some(heard) = misread {
             self.note_misread(("an update's response", heard), has_remedy);
         }
+    }
+
+    /// Leaves out the updates that were only accepted, since no fault has met them. Has a note if a
+    /// function gets nothing else.
+    fn successes_by_function(&self) -> (Vec<Vec<Heard<'a>>>, Option<String>) {
+        let mut groups = vec![self.evidence.acknowledged.clone()];
+        groups.extend(self.evidence.other_updates.iter().map(|own| vec![*own]));
+        let is_open = |heard: &Heard<'_>| {
+            heard.response.promises_nothing() && !matches!(self.outcome(*heard), Outcome::Ok(_))
+        };
+        let open = groups.iter().find(|all| all.iter().all(is_open));
+        let note = open.map(|all| about_accepted(all[0].sample.call.f()));
+        for all in &mut groups {
+            all.retain(|heard| !is_open(heard));
+        }
+        groups.retain(|all| !all.is_empty());
+        (groups, note)
+    }
+
+    /// A first word that only values have shows a success over text, whatever follows it.
+    fn word_before_values(&self, failures: &[Heard<'_>]) -> Option<Rule> {
+        let Evidence {
+            values, missing, ..
+        } = &self.evidence;
+        let &(first, _) = values.first()?;
+        let rule = of_function(first, first.first_word_rule()?);
+        let mut others = missing.iter().chain(failures);
+        let is_mark = matches!(first.response.ending, Ending::Line | Ending::Exit(_))
+            && first.response.document.is_none()
+            && !self.learned.lines.is_empty()
+            && values.iter().all(|(read, _)| read.matches(&rule))
+            && !others.any(|other| rule.matches(&other.sample.call, other.response));
+        is_mark.then_some(rule)
     }
 
     fn rules_for_reads(&self, selector: Option<&Selector>, failures: &[Heard<'_>]) -> Vec<Rule> {
@@ -126,6 +165,14 @@ impl Learner<'_> {
             _ => Vec::new(),
         }
     }
+}
+
+fn about_accepted(f: &str) -> String {
+    format!(
+        "the store answers `{f}` with 202 Accepted, which promises nothing, so its outcome is \
+         unknown. If the store has then finished it, add {{ f = \"{f}\", status = 202 }} to \
+         `responses.ok`"
+    )
 }
 
 fn marks_of(heard: Heard<'_>) -> Vec<Rule> {
@@ -159,7 +206,9 @@ fn is_bare(selector: Option<&Selector>) -> bool {
 
 /// One mark that all of these responses have and no failure has, or else a rule for each form.
 fn success_rules(all: &[Heard<'_>], failures: &[Heard<'_>]) -> Vec<Rule> {
+    // Only an exact rule names a status.
     let marks = marks_of(all[0]).into_iter();
+    let marks = marks.filter(|_| all.iter().all(|heard| heard.response.has_good_status()));
     let common = marks.map(|mark| of_function(all[0], mark)).find(|mark| {
         all.iter().all(|heard| heard.matches(mark))
             && !failures.iter().any(|heard| heard.matches(mark))

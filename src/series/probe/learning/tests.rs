@@ -11,7 +11,8 @@ use crate::topology::node::NodeId;
 
 /// A value, a missing key, a finished write, a refusal, and an error that no survey sees. Each
 /// begins with an HTTP status, or with `-` for text over TCP.
-const WORDINGS: [[&str; 5]; 27] = [
+const WORDINGS: [[&str; 5]; 28] = [
+    ["200 $V", "404 ", "303 see $K", "503 ", "500 "],
     [
         r#"200 {"value":$V}"#,
         "404 ",
@@ -255,7 +256,12 @@ fn learned_with(
         Try { sample, effect }
     };
     let tries = swaps.iter().map(tried).collect();
-    learn(file, &Topology::of(2), &Samples { samples, tries })
+    let surveyed = Samples {
+        samples,
+        tries,
+        empty: None,
+    };
+    learn(file, &Topology::of(2), &surveyed)
 }
 
 /// The outcome under the learned rules, with another key, value and leader than in the survey.
@@ -369,7 +375,7 @@ fn a_follower_that_acknowledges_in_other_words_has_still_acknowledged() {
             r#"200 {"status":"ok"}"#,
             r#"200 {"status":"later","leader":"$L"}"#,
         ),
-        ("200 stored", "202 queued"),
+        ("200 stored", "201 queued"),
         ("200 OK", "200 OK (forwarded to the leader)"),
     ] {
         let wording = ["200 $V", "404 ", own, forwarded, ""];
@@ -435,4 +441,21 @@ fn no_rule_takes_the_value_zero_for_something_else() {
     );
     let read = later(&found.lines, &zero, &calls()[0]);
     assert_eq!(read, (Outcome::Ok(Some(0.into())), false));
+}
+
+#[test]
+fn a_write_that_is_only_accepted_is_the_users_to_declare() {
+    let wording = ["200 $V", "404 ", r#"202 {"ok":true}"#, "503 ", ""];
+    let Learned { lines, notes, .. } = learned(wording, (REFUSAL, REFUSAL), &target(&[]));
+    let (outcome, _) = later(&lines, wording[WRITTEN], &calls()[1]);
+    assert!(matches!(outcome, Outcome::Info(_)), "{lines:?}");
+    assert!(notes[0].contains("status = 202"), "{notes:?}");
+}
+
+#[test]
+fn whatever_follows_the_word_before_values_is_judged() {
+    let wording = ["- VALUE $V", "- END", "- OK", "- TRY $L", ""];
+    let lines = learned(wording, (REFUSAL, REFUSAL), &target(&[])).lines;
+    let (outcome, _) = later(&lines, "- VALUE some rubbish", &calls()[0]);
+    assert!(matches!(outcome, Outcome::Malformed(_)), "{lines:?}");
 }
