@@ -133,6 +133,7 @@ pub fn describe(name: &str) -> Result<Description, String> {
     let is_toml = path.extension().is_some_and(|e| e == "toml");
     if name.contains('/') || is_toml || compose::is_compose_file(path) {
         let mut description = Description::from_file(path)?;
+        description.promised_failover = description.notices;
         built_in_client::complete(&mut description)
             .map_err(|problem| format!("{name}: {problem}"))?;
         return match description.client {

@@ -11,10 +11,12 @@ pub mod clients;
 pub mod coverage;
 mod disks;
 pub mod explanation;
+pub(crate) mod failover;
 pub mod glossary;
 pub(crate) mod known_bugs;
 mod liveness;
 pub mod logs;
+pub(crate) mod losses;
 mod part;
 pub mod requests;
 pub mod results;
@@ -281,7 +283,8 @@ fn is_lag(findings: &VerdictInputs<'_>) -> bool {
 
 /// If a busy machine can explain the anomalies or a missed deadline, says which, and why.
 fn overload(findings: &VerdictInputs<'_>, safety: Validity) -> Option<String> {
-    let evidence = findings.facts?.overload.as_ref()?;
+    let in_failover = || failover::missed(findings)?.silence.overload.as_ref();
+    let evidence = findings.facts?.overload.as_ref().or_else(in_failover)?;
     let mut missed = Part::default();
     liveness::add_missed_deadlines(&mut missed, findings);
     let what = if safety == Validity::Invalid && is_lag(findings) {

@@ -14,6 +14,7 @@ mod foresight;
 mod initial;
 pub(crate) mod kept;
 pub(crate) mod keys;
+pub mod losses;
 pub mod name;
 pub(crate) mod per_key;
 pub(crate) mod queues;

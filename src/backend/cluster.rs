@@ -137,16 +137,15 @@ impl Cluster {
             has_own_mounts() && target.is_built_in && !target.description.has_containers();
         let alias = if may_mount { Alias::Mount } else { Alias::Link };
         let dir = Arc::new(PlainPath::of(dir, alias));
-        Cluster::with_sdk(fabric, target, images, dir, needs, Sdk::new)
+        Cluster::in_dir(fabric, target, images, dir, needs)
     }
 
-    fn with_sdk(
+    fn in_dir(
         fabric: Arc<Fabric>,
         mut target: Target,
         images: &Images,
         dir: Arc<PlainPath>,
         needs: Needs,
-        sdk: fn(&Target, &[Member]) -> Result<Sdk, String>,
     ) -> Result<Cluster, String> {
         containers::add_health_checks(&mut target, images);
         let description = &target.description;
@@ -161,7 +160,7 @@ impl Cluster {
         };
         let members = nodes.clone().map(member).collect::<Result<Vec<_>, _>>()?;
         let topology = description.topology(members.len());
-        let sdk = sdk(&target, &members)?;
+        let sdk = Sdk::new(&target, &members)?;
         let probes_are_load = description.client == ClientKind::Health && target.suite.is_none();
         let network = |placement, is_unrelayed| -> Arc<dyn Network> {
             Arc::new(Clients {

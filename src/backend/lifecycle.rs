@@ -16,10 +16,8 @@ use crate::host::machine::cpu_time;
 use crate::plan::Plan;
 use crate::runner::stop::Stop;
 use crate::text::secret::echoes::masked;
-use crate::verdict::analysis::Examples;
 use crate::verdict::results::Results;
 use crate::verdict::run_dir::{RunDir, cannot_write};
-use crate::verdict::shown;
 
 /// A run that a backend is recording.
 pub struct Running<'a> {
@@ -166,19 +164,16 @@ impl<'a> Running<'a> {
         recorded.run.facts.steps.close(&self.plan, self.stop);
         let setting = self.plan.setting.clone();
         let history = self.history(&recorded.history)?;
-        let injections = recorded.run.facts.injections.clone();
+        let again = || self.history(&recorded.history).ok().map(|it| it.input);
         let limits = self.options.limits;
-        let mut results = recorded.run.judge(setting, self.started, history, limits);
+        let mut results = recorded
+            .run
+            .judge(setting, self.started, (history, &again), limits);
         (recorded.amend)(&mut results)?;
         if let Some(original) = self.options.original.as_deref().map(RunDir::open) {
             let differences = super::bundle::differences(&original, &results);
             results.differences.clone_from(&differences);
             results.warnings.extend(differences);
-        }
-        if limits.examples != Examples::Unseen {
-            let history = || self.history(&recorded.history).ok().map(|it| it.input);
-            let anomalies = shown::anomalies(&results, &injections, limits, &history);
-            results.shown.extend(anomalies);
         }
         if let Some(keeper) = &self.options.keeper
             && (results.verdict.exit_code == 0 || results.interrupted)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
+use std::mem;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -27,8 +28,9 @@ use crate::verdict::logs::failure::FailureOutput;
 use crate::verdict::logs::unusual;
 use crate::verdict::results::{RESULTS_VERSION, Results, Times};
 use crate::verdict::run_dir::RunDir;
-use crate::verdict::sentence;
+use crate::verdict::shown::{self, History};
 use crate::verdict::{self, Symptom, Verdict, VerdictInputs, asked, clients, coverage, judge};
+use crate::verdict::{failover, losses, sentence};
 
 /// Everything recorded about a run except its history.
 #[derive(Serialize, Deserialize)]
@@ -66,12 +68,12 @@ impl Times {
 }
 
 impl FinishedRun {
-    /// Checks the history.
+    /// Checks the history. A violation needs it `again`, from its beginning.
     pub fn judge(
         mut self,
         setting: Setting,
         started: SystemTime,
-        history: Recording,
+        (history, again): (Recording, &dyn Fn() -> Option<History>),
         limits: Limits,
     ) -> Results {
         let analysis = self.timed_analysis(&setting, history, limits);
@@ -83,14 +85,14 @@ impl FinishedRun {
         warnings.extend(resemblances);
         warnings.extend(self.warnings(&setting, &verdict, statistics.as_ref()));
         let symptoms = self.symptoms(&verdict, report.as_ref());
-        let failures = std::mem::take(&mut self.facts.failures);
+        let failures = mem::take(&mut self.facts.failures);
         let first = |symptom: &Symptom| failures.shown.iter().find(|it| it.symptom == *symptom);
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
             build: crate::text::version::BUILD,
             started: humantime::format_rfc3339_millis(started).to_string(),
-            sentence: sentence::of_run(&setting, &verdict, report.as_ref(), &self.facts),
+            sentence: String::new(),
             shown: symptoms.iter().filter_map(first).cloned().collect(),
             symptoms,
             failed_states: failures.states,
@@ -109,15 +111,15 @@ impl FinishedRun {
             statistics,
             warnings,
             differences: Vec::new(),
-            faults: self.facts.faults,
-            file_operations: self.facts.file_operations,
-            changed_files: self.facts.changed_files,
-            requests: self.facts.requests,
+            faults: self.facts.faults.clone(),
+            file_operations: mem::take(&mut self.facts.file_operations),
+            changed_files: mem::take(&mut self.facts.changed_files),
+            requests: mem::take(&mut self.facts.requests),
             disk_reactions: self.facts.disks.kinds_of_reaction(),
-            file_classes: self.facts.disks.kept,
-            crash_states: self.facts.crash_states,
+            file_classes: mem::take(&mut self.facts.disks.kept),
+            crash_states: self.facts.crash_states.clone(),
             interrupted: self.facts.steps.is_interrupted(),
-            steps: Some(self.facts.steps),
+            steps: Some(self.facts.steps.clone()),
             network: self.network,
             machine: machine::describe(),
             target_version: self.target_version,
@@ -130,7 +132,13 @@ impl FinishedRun {
             addresses: BTreeMap::new(),
             messages: None,
         };
-        results.sentence += &sentence::evidence(&results);
+        let injections = &self.facts.injections;
+        results.shown.extend(failover::shown(&results, injections));
+        if limits.examples != Examples::Unseen {
+            shown::date(&mut results, injections, limits, again);
+            losses::count(&mut results, &self.facts, again);
+        }
+        results.sentence = sentence::of_run(&results, &self.facts) + &sentence::evidence(&results);
         results.warnings.extend(verdict::weaker::advice(&results));
         results
     }

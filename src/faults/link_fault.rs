@@ -3,9 +3,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
-
-use tokio::time::{Instant, sleep};
 
 use super::evidence::{Evidence, Injection, active};
 use super::selector::SelectedNodes;
@@ -33,7 +30,7 @@ pub struct Effect {
     pub affected: fn(&LinkCounters) -> u64,
     /// Describes what happened to the affected packets, such as "dropped".
     pub describe: fn(&LinkCounters) -> String,
-    /// True if the fault affects every packet. One probe packet is then enough to show its effect.
+    /// True if the fault affects every packet.
     pub spares_none: bool,
 }
 
@@ -121,7 +118,7 @@ impl Action for LinkFault {
             before,
         };
         let what = format!("{self} {}", selected.links_in_words);
-        Ok(active(what, fault.heal()))
+        Ok(active(what, async { fault.heal() }))
     }
 }
 
@@ -134,69 +131,42 @@ struct ActiveFault {
     before: Vec<LinkCounters>,
 }
 
-/// How long to wait for probes to be counted. This normally takes microseconds.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
-const PROBE_POLL: Duration = Duration::from_millis(2);
-
-/// Stored results have no other sign that a fault met only probes.
+/// Stored results have no other sign that a fault met idle links.
 const NO_TRAFFIC: &str = "the nodes sent no traffic";
 
 impl Evidence {
-    /// Whether a fault on links has met faultbench's probes, and no packet of the store.
+    /// Whether a fault on links has met no packet of the store.
     pub(crate) fn is_of_idle_links(&self) -> bool {
-        matches!(self, Evidence::Installed { observed } if observed.contains(NO_TRAFFIC))
+        self.reason().contains(NO_TRAFFIC)
     }
 }
 
 impl ActiveFault {
-    async fn heal(self) -> Evidence {
-        let (affected, spares_none) = (self.effect.affected, self.effect.spares_none);
-        let node_traffic: LinkCounters = self.counters().into_iter().sum();
-        // Send probes if the nodes sent nothing over these links. For example, in a bridge
-        // partition, the cut links stay idle if the bridge node is the leader.
-        let needs_probes = affected(&node_traffic) == 0 && spares_none;
-        let probed = if needs_probes { self.probe().await } else { Ok(()) };
-        let counters = self.counters();
+    fn heal(self) -> Evidence {
+        let links = self.links.iter().zip(&self.before);
+        let since = links.map(|(link, before)| self.testbed.counters(*link).since(before));
+        let counters = Vec::from_iter(since);
         self.testbed.lift(self.imposed);
+        let affected = self.effect.affected;
         let all = counted(self.links.len(), "link");
         let links = counters.iter().filter(|link| affected(link) > 0).count();
         let sum: LinkCounters = counters.into_iter().sum();
         let (packets, how) = (affected(&sum), (self.effect.describe)(&sum));
         let share = format!("{packets} of {}", counted(sum.packets as usize, "packet"));
-        if affected(&node_traffic) > 0 {
-            let packets = if spares_none { counted(packets as usize, "packet") } else { share };
-            return Evidence::installed(format!("{packets} {how}, on {links} of {all}"));
+        if packets > 0 && self.effect.spares_none {
+            let packets = counted(packets as usize, "packet");
+            Evidence::installed(format!("{packets} {how}, on {links} of {all}"))
+        } else if packets > 0 {
+            Evidence::installed(format!("{share} {how}, on {links} of {all}"))
+        } else if sum.packets > 0 {
+            Evidence::indeterminate(format!("{share} on {all} were {how}"))
+        } else if self.testbed.may_stay_idle() {
+            Evidence::installed(format!("{NO_TRAFFIC} on its {all}"))
+        } else {
+            Evidence::indeterminate(format!(
+                "{NO_TRAFFIC} on its {all}, so it proves nothing; let the nodes talk over the \
+                 addresses that faultbench gives them, or let the fault last longer"
+            ))
         }
-        match probed {
-            Ok(()) if links == 1 && self.links.len() == 1 => {
-                Evidence::installed(format!("probe {how} on the only link ({NO_TRAFFIC} on it)"))
-            }
-            Ok(()) if links == self.links.len() => {
-                Evidence::installed(format!("probes {how} on all {all} ({NO_TRAFFIC} on them)"))
-            }
-            Ok(()) => Evidence::indeterminate(format!("{share} on {all} were {how}")),
-            Err(error) => {
-                Evidence::indeterminate(format!("the nodes used none of the {all}, and {error}"))
-            }
-        }
-    }
-
-    /// Each link's counters since the fault started.
-    fn counters(&self) -> Vec<LinkCounters> {
-        let links = self.links.iter().zip(&self.before);
-        let since = links.map(|(link, before)| self.testbed.counters(*link).since(before));
-        since.collect()
-    }
-
-    /// Sends a probe over each link and waits until the fault has affected every probe.
-    async fn probe(&self) -> Result<(), String> {
-        let sent = self.testbed.probe(&self.links);
-        sent.map_err(|error| format!("probes could not be sent: {error}"))?;
-        let start = Instant::now();
-        let is_hit = |link: &LinkCounters| (self.effect.affected)(link) > 0;
-        while !self.counters().iter().all(is_hit) && start.elapsed() < PROBE_TIMEOUT {
-            sleep(PROBE_POLL).await;
-        }
-        Ok(())
     }
 }

@@ -144,8 +144,10 @@ pub trait Links: Sync {
     /// The link's packet counters since the start of the run.
     fn counters(&self, link: Link) -> LinkCounters;
 
-    /// Sends a probe packet over each link. Read the link counters to see whether it arrived.
-    fn probe(&self, links: &[Link]) -> io::Result<()>;
+    /// Whether a fault on links counts even if the nodes send nothing over them.
+    fn may_stay_idle(&self) -> bool {
+        false
+    }
 }
 
 /// Asks the nodes who leads.

@@ -71,9 +71,6 @@ pub const FABRIC_NODES_MAX: usize = 64;
 /// The fabric's interface in each namespace but a container's.
 pub const INTERFACE: &str = "fb0";
 
-/// Probes go to the discard port (RFC 863), where nothing listens.
-const DISCARD_PORT: u16 = 9;
-
 const HUB_OCTET: u8 = 254;
 
 #[derive(Debug, thiserror::Error)]
@@ -352,22 +349,6 @@ impl Fabric {
             thread
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        })
-    }
-
-    /// Sends a probe packet over each link. A cut link drops the probe and counts the drop.
-    pub fn probe(&self, links: &[Link]) -> io::Result<()> {
-        links.iter().try_for_each(|link| self.send_probe(*link))
-    }
-
-    fn send_probe(&self, link: Link) -> io::Result<()> {
-        if let Carrier::Loopback(loopback) = &self.carrier {
-            return loopback.network.probe(link);
-        }
-        self.in_namespace(link.from, || {
-            let socket = UdpSocket::bind((self.address(link.from), 0))?;
-            socket.send_to(b"faultbench", (self.address(link.to), DISCARD_PORT))?;
-            Ok(())
         })
     }
 

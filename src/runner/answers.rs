@@ -39,6 +39,8 @@ struct Noted {
     malformed: Option<Malformed>,
     first_malformed: Option<Instant>,
     first_error: Option<Unprovoked>,
+    /// When the last call succeeded or was declined.
+    last_served: Option<Instant>,
 }
 
 #[derive(Default)]
@@ -46,6 +48,7 @@ struct Node {
     /// The latest invocation time of any successful call.
     last_made_ns: Option<i64>,
     last_update_ns: Option<i64>,
+    last_unserved_ns: Option<i64>,
     updates_in_a_row: u32,
 }
 
@@ -79,12 +82,14 @@ impl Answers {
             malformed: None,
             first_malformed: None,
             first_error: None,
+            last_served: None,
         }))
     }
 
     /// Notes the outcome of a call that was invoked `made_ns` nanoseconds into the run.
     pub fn note(&self, node: NodeId, made_ns: i64, call: &Call, outcome: &Outcome) {
         let noted = &mut *self.0.lock();
+        noted.note_service(node, made_ns, outcome);
         match outcome {
             Outcome::Ok(_) => return noted.succeeded(node, made_ns, call),
             Outcome::Fail(Failure::Declined(_)) => return,
@@ -134,6 +139,15 @@ impl Answers {
         self.0.lock().nodes[node].last_made_ns
     }
 
+    pub(super) fn last_served(&self) -> Option<Instant> {
+        self.0.lock().last_served
+    }
+
+    /// The latest invocation time of a call that has ended in an error or a timeout.
+    pub(super) fn last_unserved_ns(&self, node: NodeId) -> Option<i64> {
+        self.0.lock().nodes[node].last_unserved_ns
+    }
+
     /// The latest invocation time of a successful update.
     pub fn last_update_ns(&self, node: NodeId) -> Option<i64> {
         self.0.lock().nodes[node].last_update_ns
@@ -171,6 +185,20 @@ impl Answers {
 }
 
 impl Noted {
+    fn note_service(&mut self, node: NodeId, made_ns: i64, outcome: &Outcome) {
+        match outcome {
+            Outcome::Ok(_) | Outcome::Fail(Failure::Declined(_)) => {
+                self.last_served = Some(Instant::now());
+            }
+            Outcome::Fail(Failure::Unsupported(_)) => {}
+            Outcome::Fail(_) | Outcome::Info(_) => {
+                let last_ns = &mut self.nodes[node].last_unserved_ns;
+                *last_ns = Some(made_ns).max(*last_ns);
+            }
+            Outcome::Malformed(_) | Outcome::ClientEnded(_) | Outcome::ClientBroken(_) => {}
+        }
+    }
+
     fn succeeded(&mut self, node: NodeId, made_ns: i64, call: &Call) {
         let node = &mut self.nodes[node];
         node.last_made_ns = node.last_made_ns.max(Some(made_ns));

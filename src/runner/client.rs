@@ -261,6 +261,11 @@ pub trait System: Send + Sync {
         false
     }
 
+    /// The longest that a failover may take, if the store promises that.
+    fn failover_time(&self) -> Option<Duration> {
+        None
+    }
+
     /// Where the programs' assertions and requests arrive; `None` if they cannot send any.
     fn inbox(&self) -> Option<&Inbox> {
         None

@@ -292,6 +292,7 @@ impl Demands {
         let until = Until::Asked(Demand {
             told,
             end: Instant::now() + Duration::from_millis(planned.end_ms),
+            asked: Instant::now(),
             gives_up: Instant::now() + patience,
             stage: stage.clone(),
         });

@@ -1,32 +1,31 @@
 //! Executes a plan's fault schedule and records each fault.
 //!
 //! Injection can fail, for example if there is no leader yet or another fault has stopped the
-//! nodes. The runner then retries until the fault's planned end time.
+//! nodes. The runner then retries until the fault's planned end time. A fault that begins late ends
+//! as much later.
 //!
 //! A fault with a trigger waits for its event until that time, and is skipped if none comes.
 //!
 //! A quiet period ends the active faults, and holds back those that are due.
 
+mod failover;
 mod record;
+pub(super) mod schedule;
+mod timing;
 mod until;
 mod victims;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use faultbench_checkers::history::sorting::sort_few;
 use faultbench_checkers::{Process, Value};
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::RunContext;
 use super::sdk::Inbox;
 use super::steps::{ProblemKind, RunStep, StepOutcome, StepRecord};
-use super::stop::stop_pair;
-use super::timetable::Timetable;
-use super::watch::LEADER_PAUSE_MIN;
-use crate::faults::effects::Links;
+use crate::faults::effects::{self, Links};
 use crate::faults::evidence::{Evidence, Injected};
 use crate::faults::past::{Past, find_first_leader};
 use crate::faults::selector::{NodeSelector, SelectedNodes, cut_off_by, minority_side};
@@ -35,66 +34,12 @@ use crate::faults::trigger::{Armed, Fired, Held, Trigger};
 use crate::faults::{Fault, Outage, membership};
 use crate::plan::schedule::PlannedFault;
 use crate::topology::node::NodeId;
-pub use record::FaultRecord;
+pub use record::{FaultRecord, Silence};
+pub(super) use timing::{Earlier, Timing};
 pub(super) use until::{Demand, Stage, Until};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const QUIET: &str = "a program asked for a quiet period";
-
-/// Runs the fault schedule until the last fault is healed or a stop is requested. After a stop, the
-/// result omits the faults that were scheduled for later.
-pub(super) async fn carry_out(
-    context: &Arc<RunContext>,
-    table: &Arc<Timetable>,
-) -> Vec<FaultRecord> {
-    let mut running = JoinSet::new();
-    let past = Arc::<Mutex<Past>>::default();
-    let every = context
-        .testbed
-        .as_ref()
-        .and_then(|it| it.leaders()?.polled_every());
-    let has_slow_polls = every > Some(LEADER_PAUSE_MIN);
-    for n in 0..context.plan.faults.len() {
-        let context = Arc::clone(context);
-        let past = Arc::clone(&past);
-        let table = Arc::clone(table);
-        let (ending, planned_end) = (Arc::clone(&table), context.plan.faults[n].end_ms);
-        let fault = async move {
-            let planned = &context.plan.faults[n];
-            let stop = &context.stop;
-            let times =
-                Duration::from_millis(planned.start_ms)..Duration::from_millis(planned.end_ms);
-            let until = async |time| stop.sleep_until(table.instant(time, stop).await).await;
-            // The fault's record says who led, which an earlier fault may have changed.
-            if n > 0 && has_slow_polls && until(times.start.saturating_sub(LEADER_PAUSE_MIN)).await
-            {
-                context.leadership.ask_soon();
-            }
-            if planned.is_at_start_up() || !until(times.start).await {
-                return None;
-            }
-            let planned = &victims::aimed(&context, planned, &past).await;
-            if !table.halts_within(&times) {
-                let end = Until::Time(table.latest(times.end));
-                return run_fault(&context, planned, end, &past).await;
-            }
-            let (end, told) = stop_pair();
-            let tell = async {
-                until(times.end).await;
-                end.request();
-            };
-            tokio::join!(run_fault(&context, planned, Until::Told(told), &past), tell).0
-        };
-        running.spawn(async move {
-            let record = fault.await;
-            ending.note_fault_ended(Duration::from_millis(planned_end));
-            record
-        });
-    }
-    let mut records: Vec<_> = running.join_all().await.into_iter().flatten().collect();
-    sort_few(&mut records, |record| record.id);
-    records
-}
 
 /// Takes out the nodes that `grow` adds. If that fails, the first such fault is to blame.
 pub(super) async fn remove_spares(
@@ -129,10 +74,17 @@ pub(super) async fn run_fault(
     end: Until,
     past: &Mutex<Past>,
 ) -> Option<FaultRecord> {
-    let testbed = context.testbed.as_ref()?;
+    let Some(testbed) = &context.testbed else {
+        end.settle();
+        return None;
+    };
     let mut record = FaultRecord::skipped(planned, &context.topology, String::new());
     let own = testbed.custom_faults();
     record.maintenance = own.is_ok_and(|own| own.is_maintenance(record.family));
+    // A shutdown is part of the fault, so a node that takes its time does not make the fault late.
+    let is_shutdown =
+        planned.when.is_none() && planned.fault.effects().process == effects::Process::Stopped;
+    let end = if is_shutdown { end.with_delay() } else { end };
     let injection = match &planned.when {
         None => inject_by(context, testbed, planned, &end, past).await,
         Some(trigger) => {
@@ -140,6 +92,7 @@ pub(super) async fn run_fault(
             match trigger.arm(&**testbed, &planned.fault) {
                 Ok(armed) => {
                     end.report(|| Stage::Armed);
+                    end.settle();
                     let armed = unless_quiet(context, testbed, planned, trigger, armed);
                     inject_at_event(testbed, planned, trigger, armed, over, past).await
                 }
@@ -151,11 +104,13 @@ pub(super) async fn run_fault(
         Ok(active) => {
             let end = match &planned.when {
                 Some(trigger) => end.after_trigger(Duration::from_millis(trigger.for_ms)),
-                None => end,
+                None if is_shutdown => end,
+                None => end.with_delay(),
             };
             keep_until(context, testbed, (planned, &mut record), active, end, past).await
         }
         Err(reason) => {
+            end.settle();
             record.evidence = Evidence::Skipped { reason };
             note(context, &record, "skipped");
             record.outcome()
@@ -267,13 +222,11 @@ async fn keep_until(
     context.injections.lock().extend(injection);
     let hooks = |moment| testbed.hooks(moment, record.family, &selected.nodes);
     let began = hooks(Moment::Begin).await;
-    tokio::select! {
-        biased;
-        () = end.announce(&mut *injected, record) => {}
-        () = end.reached(&context.stop) => {}
-        () = until_quiet(context) => {}
-    }
+    let connected = failover::connected_in(&context.topology, planned, record, &selected);
+    let lasts = until_over(context, &end, &mut *injected, record);
+    record.silence = failover::watch(context, connected, begin, lasts).await;
     record.note_length(planned, context.time_ns(Instant::now()) - begin);
+    record.note_delay(planned, end.late(), &context.plan.setting);
     settle_sides(record, planned, &selected, &**testbed);
     let mut silenced = record.stopped.clone();
     let keep_to_it = testbed.clients_keep_to_their_node();
@@ -296,6 +249,20 @@ async fn keep_until(
         .note_return(&away, end_ns, planned.fault.effects().restarts());
     context.leadership.ask_soon();
     outcome
+}
+
+async fn until_over(
+    context: &RunContext,
+    end: &Until,
+    injected: &mut dyn Injected,
+    record: &FaultRecord,
+) {
+    tokio::select! {
+        biased;
+        () = end.announce(injected, record) => {}
+        () = end.reached(&context.stop) => {}
+        () = until_quiet(context) => {}
+    }
 }
 
 /// `doubt` is why the fault may have had no effect, and `ended` the result of its last hooks.

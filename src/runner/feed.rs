@@ -11,10 +11,9 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::RunContext;
-use super::faults::{self, FaultRecord, Until};
+use super::faults::{self, Earlier, FaultRecord, Timing, Until};
 use super::needed_calls::NeededCalls;
 use super::queue::{DueCalls, Tally};
-use super::stop::{Stopper, stop_pair};
 use super::worker::Worker;
 use crate::faults::membership;
 use crate::faults::past::Past;
@@ -53,8 +52,8 @@ struct Load {
     shared: usize,
     end: Arc<OnceLock<(Instant, NeededCalls)>>,
     past: Arc<Mutex<Past>>,
-    /// The end of each fault that has begun.
-    ends: Vec<Stopper>,
+    /// One for each fault that was due.
+    timings: Vec<Arc<Timing>>,
     begun: Begun,
 }
 
@@ -76,7 +75,7 @@ pub(super) async fn follow(
         shared: 0,
         end: Arc::default(),
         past: Arc::default(),
-        ends: Vec::new(),
+        timings: Vec::new(),
         begun: Begun {
             workers: JoinSet::new(),
             faults: JoinSet::new(),
@@ -95,7 +94,7 @@ pub(super) async fn follow(
             Step::Begin { clients, leader } => load.begin(clients, leader),
             Step::Call(op) => load.call(op),
             Step::Inject(planned) => load.inject(&planned),
-            Step::Heal(n) => load.ends.get(n).iter().for_each(|end| end.request()),
+            Step::Heal(n) => heal(&load.timings, n),
             Step::Reseed(_) => {}
             Step::End(end) => break load.end(end),
         }
@@ -104,8 +103,14 @@ pub(super) async fn follow(
     let _ = ended.send(load.begun);
     while !stop.is_requested() {
         if let Step::Heal(n) = feed.next().await {
-            load.ends.get(n).iter().for_each(|end| end.request());
+            heal(&load.timings, n);
         }
+    }
+}
+
+fn heal(timings: &[Arc<Timing>], n: usize) {
+    if let Some(timing) = timings.get(n) {
+        timing.plan_end(Instant::now());
     }
 }
 
@@ -166,11 +171,20 @@ impl Load {
     fn inject(&mut self, planned: &PlannedFault) {
         let planned = planned.renamed(&|node| Some(self.actual(node)));
         let planned = planned.expect("every node has a name");
-        let (end, has_ended) = stop_pair();
-        self.ends.push(end);
+        let earlier = Vec::from_iter(self.timings.iter().filter_map(|timing| {
+            Some(Earlier {
+                pause: timing.since_planned_end()?,
+                timing: Arc::clone(timing),
+            })
+        }));
+        let (timing, due) = (Arc::<Timing>::default(), Instant::now());
+        self.timings.push(Arc::clone(&timing));
         let (context, past) = (Arc::clone(&self.context), Arc::clone(&self.past));
         self.begun.faults.spawn(async move {
-            let until = Until::Told(has_ended);
+            if !timing.until_start(due, &earlier, &context.stop).await {
+                return Vec::new();
+            }
+            let until = Until::Planned(timing);
             Vec::from_iter(faults::run_fault(&context, &planned, until, &past).await)
         });
     }

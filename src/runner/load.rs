@@ -149,7 +149,7 @@ fn begin_all(context: &Arc<RunContext>, tally: &Arc<Tally>, table: &Arc<Timetabl
     }
     let for_faults = Arc::clone(context);
     let table = Arc::clone(table);
-    faults.spawn(async move { faults::carry_out(&for_faults, &table).await });
+    faults.spawn(async move { faults::schedule::carry_out(&for_faults, &table).await });
     Begun {
         workers,
         faults,

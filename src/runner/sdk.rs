@@ -67,6 +67,14 @@ impl Inbox {
         self.state.lock().is_set_up
     }
 
+    /// The message of an assertion that has failed, if one has.
+    pub fn first_failure(&self) -> Option<String> {
+        let state = self.state.lock();
+        let mut all = state.seen.iter();
+        let failed = all.find(|(_, seen)| seen.keys().any(|it| it.1 == Status::Failed));
+        failed.map(|((message, _), _)| message.clone())
+    }
+
     /// The end of the quiet period, if one is going on.
     pub fn quiet_until(&self) -> Option<Instant> {
         self.quiet.borrow().filter(|end| *end > Instant::now())

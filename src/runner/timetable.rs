@@ -1,6 +1,5 @@
 //! Turns the times of a plan into instants. Its clock stands still while a burst is being made.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use faultbench_workloads::Call;
@@ -108,10 +107,6 @@ impl Timetable {
             halt.progress
                 .send_modify(|progress| progress.late_faults -= 1);
         }
-    }
-
-    pub(super) fn halts_within(&self, times: &Range<Duration>) -> bool {
-        self.halts.iter().any(|it| times.contains(&it.at))
     }
 
     pub(super) fn halt_at(&self, time: Duration) -> Option<&Halt> {

@@ -46,7 +46,7 @@ pub(crate) struct Judgement {
     pub gaps: Vec<Gap>,
     /// The most urgent first.
     pub needs: Vec<Need>,
-    /// The reruns that would confirm the causes of expected failures. Time may not allow all.
+    /// The reruns that would confirm the causes of failures. Time may not allow all.
     pub confirmations: Vec<Need>,
 }
 
@@ -80,6 +80,11 @@ impl Judgement {
     pub fn unconfirmed(&self) -> impl Iterator<Item = &Finding> {
         let distinct = self.findings.iter().filter(|it| it.implied_by.is_none());
         distinct.filter(|it| it.odds.is_some_and(|it| !it.confirm_the_cause()))
+    }
+
+    /// Whether one of them is wrong data, which keeps the runs from being a pass.
+    pub fn has_unconfirmed_loss(&self) -> bool {
+        self.findings.iter().any(Finding::is_unconfirmed_loss)
     }
 
     /// That of the run's worst failure.

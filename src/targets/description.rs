@@ -193,11 +193,14 @@ pub struct Description {
     #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
     pub recovery_deadline: Option<Duration>,
     /// How long the cluster may take to detect a failed node and continue without it. By default,
-    /// faults last longer than this.
+    /// faults last longer than this. A longer outage fails the run.
     #[serde(default, deserialize_with = "crate::text::duration::deserialize")]
     #[cfg_attr(feature = "schemas", schemars(with = "crate::text::duration::Time"))]
     #[serde(rename = "failover-time", alias = "notices")]
     pub notices: Option<Duration>,
+    /// The same, if the user's own file states it. That of a built-in target is no promise.
+    #[serde(skip)]
+    pub(crate) promised_failover: Option<Duration>,
     /// Assumptions about how the store orders writes, named as in `faultbench check --assume`.
     #[serde(default, deserialize_with = "typed::list")]
     #[cfg_attr(feature = "schemas", schemars(with = "typed::OneOrMore"))]

@@ -150,12 +150,21 @@ pub fn faults(part: &mut Part, setting: Option<&Setting>, facts: &RunFacts) {
     }
     // A fault at another time or event does not stand in for one with a trigger.
     let was_cut_short = |it: &FaultRecord| all.clone().any(|other| it.was_cut_short_by(other));
-    let observed = all.clone().filter(|it| it.observed() || was_cut_short(it));
+    let has_met_the_store = |it: &FaultRecord| it.observed() && !it.missed_the_load;
+    let observed = all
+        .clone()
+        .filter(|it| has_met_the_store(it) || was_cut_short(it));
     let seen = BTreeSet::from_iter(observed.map(|fault| (&fault.kind, &fault.when)));
     let unseen = facts.faults.iter();
     let unseen = unseen.filter(|fault| !seen.contains(&(&fault.kind, &fault.when)));
     let unseen = unseen.map(|fault| {
         let (id, plan, reason) = (fault.id, &fault.plan, fault.evidence.reason());
+        if fault.missed_the_load {
+            return format!(
+                "fault {id} ({plan}) began so late that it missed most of its operations; raise \
+                 --time-limit, or make the target's `leader` command faster"
+            );
+        }
         format!("fault {id} ({plan}) was not observed: {reason}")
     });
     part.add(Cause::FaultNotObserved, unseen);

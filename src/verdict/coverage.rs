@@ -10,8 +10,10 @@ use faultbench_checkers::check::report::Report;
 use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
 use faultbench_checkers::{eventual, expiring};
 
+use super::failover::MissedFailover;
 use super::{Cause, Part, VerdictInputs, asked};
 pub use crate::compat::coverage::*;
+use crate::plan::Setting;
 use crate::runner::RunFacts;
 use crate::runner::faults::FaultRecord;
 use crate::runner::steps::ProblemKind;
@@ -89,7 +91,7 @@ pub fn part(findings: &VerdictInputs<'_>) -> Part {
         // Nodes that refuse damaged files leave nothing to read after the fault.
         && !facts.disks.lacks_majority
     {
-        exposure(&mut part, &setting.topology(), facts, statistics);
+        exposure(&mut part, setting, facts, statistics);
         let unexposed = findings
             .report
             .and_then(|report| no_write_at_risk(report, facts));
@@ -131,7 +133,8 @@ fn no_write_at_risk(report: &Report, facts: &RunFacts) -> Option<String> {
 }
 
 /// Checks that clients were active where and when each kind of fault could do harm.
-fn exposure(part: &mut Part, nodes: &Topology, facts: &RunFacts, statistics: &Statistics) {
+fn exposure(part: &mut Part, setting: &Setting, facts: &RunFacts, statistics: &Statistics) {
+    let nodes = &setting.topology();
     let observed = facts.faults.iter().filter(|fault| fault.observed());
     let kinds = asked::observed_kinds(&facts.faults)
         .into_iter()
@@ -143,10 +146,10 @@ fn exposure(part: &mut Part, nodes: &Topology, facts: &RunFacts, statistics: &St
     for (cause, problem) in kinds.iter().filter_map(Kind::problem) {
         part.add(cause, [problem]);
     }
-    part.add(
-        Cause::NoFailover,
-        unserved(&kinds, &facts.faults).filter(|_| part.ok()),
-    );
+    // A failover that was missed has been tested.
+    if part.ok() && MissedFailover::among(&facts.faults, setting).is_none() {
+        part.add(Cause::NoFailover, unserved(&kinds, &facts.faults, setting));
+    }
 }
 
 /// The shortest outage that counts as an effect of a fault.
@@ -309,7 +312,7 @@ impl<'a> Kind<'a> {
 /// Requires that the store served a call during at least one fault that left a majority connected.
 /// Service during one such fault proves that failover works. An outage during the other faults may
 /// just mean that an election was slow.
-fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord]) -> Option<String> {
+fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord], setting: &Setting) -> Option<String> {
     let calls = || kinds.iter().flat_map(|kind| kind.with_a_majority(all));
     let asked: u64 = calls().map(|calls| calls.invoked).sum();
     let silent = kinds
@@ -317,11 +320,14 @@ fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord]) -> Option<String> {
         .filter(|kind| kind.with_a_majority(all).next().is_some());
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
     (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
+        let advice = match crate::targets::describe(&setting.target) {
+            Ok(target) if target.notices.is_some() => "",
+            _ => ", or set `failover-time` in the target file",
+        };
         format!(
             "none of the {asked} operations was served during {} faults, although a majority of \
              nodes was connected. Either the faults ended before the store detected them, or the \
-             store does not fail over. Raise --fault-duration, or set `failover-time` in the \
-             target file",
+             store does not fail over. Raise --fault-duration{advice}",
             names.join(" and ")
         )
     })

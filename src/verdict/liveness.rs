@@ -1,6 +1,6 @@
 //! Decides whether the store served when it had to, and whether anything else may be to blame.
 
-use super::{Cause, Part, VerdictInputs};
+use super::{Cause, Part, VerdictInputs, failover};
 use crate::runner::steps::ProblemKind;
 use crate::runner::unexplained::about_conflict;
 
@@ -34,6 +34,8 @@ pub fn add_missed_deadlines(part: &mut Part, findings: &VerdictInputs<'_>) {
         Cause::Unsettled,
         facts.steps.problems_of(ProblemKind::Unsettled),
     );
+    let missed = failover::missed(findings);
+    part.add(Cause::NoFailover, missed.map(|it| it.problem()));
 }
 
 /// Lists the failed recovery probes, final reads and final updates. Each entry says whether the

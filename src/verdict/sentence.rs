@@ -19,17 +19,17 @@ use crate::verdict::results::Results;
 use crate::verdict::{Cause, Exit, Part, Verdict, disks};
 
 /// Describes the verdict of a run. For a violation, the caller appends [`evidence`].
-pub fn of_run(
-    setting: &Setting,
-    verdict: &Verdict,
-    report: Option<&Report>,
-    facts: &RunFacts,
-) -> String {
+pub fn of_run(results: &Results, facts: &RunFacts) -> String {
+    let (setting, verdict, report) = (&results.setting, &results.verdict, results.report.as_ref());
     let reactions = match verdict.exit() {
         Exit::Valid => disks::reactions(facts, &setting.topology()),
         Exit::Safety => {
-            let shown_ns = report.and_then(|it| it.findings.first()?.time);
-            disks::reactions(facts, &setting.topology()) + disks::sequel(setting, facts, shown_ns)
+            let lost = report.and_then(Report::lost_writes);
+            let lost = lost.map_or(String::new(), |it| format!(", and lost {it}"));
+            let shown_ns = results.symptoms.first().and_then(|it| results.shown_ns(it));
+            let shown_ns = shown_ns.or_else(|| report?.findings.first()?.time);
+            lost + &disks::reactions(facts, &setting.topology())
+                + disks::sequel(setting, facts, shown_ns)
         }
         Exit::Liveness => disks::last_loss(facts, &setting.topology()),
         _ => String::new(),

@@ -2,8 +2,10 @@
 //! cause.
 //!
 //! A finding's own time does not prove that: it may be that of a write, and the proof may rest on
-//! later reads. So the history is checked again, up to the moment before a fault.
+//! later reads. Nor need it be the first of its kind. So the history is checked again, up to the
+//! moment before a fault or before the restart at the run's end.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, Read};
 use std::ops::Range;
 use std::time::Duration;
@@ -18,48 +20,85 @@ use super::symptom::Shown;
 use super::{LAGGING, Symptom, safety};
 
 /// The most beginnings of one history that are checked, and the time for each.
-const CHECKS_MAX: usize = 4;
+const CHECKS_MAX: usize = 6;
 const CHECK_WITHIN: Duration = Duration::from_secs(5);
 
-type History = Box<dyn BufRead + Send>;
+pub(crate) type History = Box<dyn BufRead + Send>;
 
-/// The anomalies of the run that its history proves before one of the injections.
-pub(crate) fn anomalies(
-    results: &Results,
+/// Notes when each anomaly has first shown, and puts the evidence from that time first.
+pub(crate) fn date(
+    results: &mut Results,
     injections: &[Range<i64>],
     limits: Limits,
     history: &dyn Fn() -> Option<History>,
-) -> Vec<Shown> {
-    let mut shown = Vec::new();
-    let Some(report) = &results.report else {
-        return shown;
-    };
-    let mut open = Vec::from_iter(report.findings.iter().filter(|it| {
-        results.symptoms.contains(&Symptom::of_finding(it)) && is_for_good(it, report, results)
-    }));
-    // A wrong dump or response is its own proof.
-    for finding in open.extract_if(.., |it| it.is_of_dumps()) {
-        let noticed = |ns| Shown::noticed(Symptom::of_finding(finding), ns, injections);
-        shown.extend(finding.time.map(noticed));
-    }
-    let mut checked_ns = None;
-    for _ in 0..CHECKS_MAX {
-        let starts = injections.iter().map(|it| it.start);
-        let follows = |ns: &i64| open.iter().any(|it| it.time.max(checked_ns) < Some(*ns));
-        let Some(end_ns) = starts.filter(follows).min() else {
-            break;
+) {
+    let mut checked = BTreeMap::<i64, Vec<Finding>>::new();
+    for symptom in results.symptoms.clone() {
+        let is_its = |it: &Finding| Symptom::of_finding(it) == symptom;
+        let Some(report) = &results.report else {
+            return;
         };
-        checked_ns = Some(end_ns);
-        let found = findings_before(end_ns, results, limits, history).unwrap_or_default();
-        for symptom in found.iter().map(Symptom::of_finding) {
-            let before = open.len();
-            open.retain(|it| Symptom::of_finding(it) != symptom);
-            if open.len() < before {
-                shown.push(Shown::noticed(symptom, end_ns - 1, injections));
+        let Some(at) = report.findings.iter().position(is_its) else {
+            continue;
+        };
+        // A wrong dump or response is its own proof.
+        if report.findings[at].is_of_dumps() {
+            let times = report.findings.iter().filter(|it| is_its(it));
+            let first_ns = times.filter_map(|it| it.time).min();
+            let shown = first_ns.map(|ns| Shown::noticed(symptom.clone(), ns, injections));
+            results.shown.extend(shown);
+            continue;
+        }
+        // The final reads come before the restart, so nothing is merely late by then.
+        let mut ends_ns = Vec::from_iter(results.restarted_ns);
+        if is_for_good(&report.findings[at], report, results) {
+            ends_ns.extend(injections.iter().map(|it| it.start));
+        }
+        ends_ns.sort_unstable();
+        let mut first = None;
+        let mut open = &ends_ns[..];
+        while let Some(&end_ns) = open.get(open.len() / 2)
+            && (checked.len() < CHECKS_MAX || checked.contains_key(&end_ns))
+        {
+            let check = || findings_before(end_ns, results, limits, history).unwrap_or_default();
+            match checked
+                .entry(end_ns)
+                .or_insert_with(check)
+                .iter()
+                .find(|it| is_its(it))
+            {
+                Some(early) => {
+                    first = Some((end_ns, early.clone()));
+                    open = &open[..open.len() / 2];
+                }
+                None => open = &open[open.len() / 2 + 1..],
             }
         }
+        if let Some(((end_ns, early), report)) = first.zip(results.report.as_mut()) {
+            put_first(early, end_ns, at, &mut report.findings);
+            let shown = Shown::noticed(symptom, end_ns - 1, injections);
+            results.shown.push(shown);
+        }
     }
-    shown
+}
+
+/// Unless the finding `at` that position is itself from before `end_ns`.
+fn put_first(mut early: Finding, end_ns: i64, at: usize, findings: &mut Vec<Finding>) {
+    if findings[at].time < Some(end_ns) || findings[at].anomaly != early.anomaly {
+        return;
+    }
+    let is_as_early = |it: &Finding| {
+        Symptom::of_finding(it) == Symptom::of_finding(&early)
+            && it.time.is_some_and(|ns| ns < end_ns)
+    };
+    match findings.iter().position(is_as_early) {
+        Some(known) => findings[at..=known].rotate_right(1),
+        None => {
+            let end_s = end_ns as f64 / 1e9;
+            early.summary += &format!(". This covers only the first {end_s:.2} s of the run");
+            findings.insert(at, early);
+        }
+    }
 }
 
 /// Whether a history that has this anomaly is wrong however it goes on. Something that is missing

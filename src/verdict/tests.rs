@@ -18,7 +18,7 @@ fn report(validity: Validity) -> Report {
     report
 }
 
-fn good_facts() -> RunFacts {
+pub fn good_facts() -> RunFacts {
     let mut steps = Steps::default();
     for step in RunStep::OF_EVERY_RUN {
         steps.record(step, StepOutcome::Done, &stop_pair().1);
@@ -59,6 +59,8 @@ fn fault(evidence: Evidence) -> FaultRecord {
         discarded: Vec::new(),
         before: Default::default(),
         brief: false,
+        missed_the_load: false,
+        silence: None,
         lost_nothing: false,
         maintenance: false,
         nodes: Vec::new(),

@@ -117,15 +117,6 @@ fn redirected() -> i32 {
         assert_eq!(ends(client), Some(0));
     }
 
-    // A probe must not need the caller's runtime, which shuts down when the run ends.
-    let cut = fabric.impose(&[BACK], &Conditions::cut()).unwrap();
-    let before = fabric.counters(BACK).cut_packets;
-    fabric.probe(&[BACK]).unwrap();
-    eventually("the link blocks the probe", || {
-        fabric.counters(BACK).cut_packets > before
-    });
-    fabric.lift(cut);
-
     drop(server);
     let refused = ends(dialler(&fabric, to));
     assert_eq!(refused, Some(EXIT_CONNECTION_REFUSED));

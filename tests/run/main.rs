@@ -35,6 +35,7 @@ mod extending;
 #[cfg(target_os = "linux")]
 mod families;
 #[cfg(target_os = "linux")]
+mod fault_effects;
 mod faults;
 #[cfg(target_os = "linux")]
 mod gate;
@@ -168,6 +169,7 @@ fn main() -> std::process::ExitCode {
         assertions::TESTS,
         suites::TESTS,
         extending::TESTS,
+        fault_effects::TESTS,
         faults::TESTS,
         maelstrom::TESTS,
         virtual_time::TESTS,

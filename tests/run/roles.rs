@@ -81,14 +81,19 @@ fn faults_hit_only_the_selected_roles_and_links() -> Outcome {
     let lab = lab(STACK)?;
     let schedule = "--schedule=partition:app-1/db at 1s for 3s; partition:app/idle at 5s for 1s; \
                     partition:clients/app-2 at 7s for 2s; kill:idle at 9s for 100ms";
-    let results = run(&lab, 0, &[schedule, "--time-limit=10s", "--op-timeout=20s"]).results();
+    // Nothing talks to the idle role, so its partition shows nothing.
+    let results = run(&lab, 4, &[schedule, "--time-limit=10s", "--op-timeout=20s"]).results();
     let shown = |n: usize| {
         let fault = &results["faults"][n];
         format!("{}: {}", fault["what"], fault["evidence"])
     };
     for (n, what, evidence) in [
         (0, "between app-1 and db", "dropped, on"),
-        (1, "between app-1 app-2 and idle", "probes dropped on all 4"),
+        (
+            1,
+            "between app-1 app-2 and idle",
+            "no traffic on its 4 links",
+        ),
         (2, "between clients and app-2", "dropped, on"),
         (3, "kill idle", "idle (pid"),
     ] {

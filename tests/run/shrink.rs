@@ -187,7 +187,7 @@ fn a_difference_is_shrunk_and_kept_as_a_test() -> Outcome {
     expect(
         &lab.faultbench(&["gate", "gate.toml"]),
         4,
-        "the bug needs a successful `",
+        "the bug had a successful `",
     );
     let gate = std::fs::read_to_string(lab.path("gate.toml")).unwrap();
     std::fs::write(lab.path("gate.toml"), gate.replace("needs.operations", "#")).unwrap();

@@ -61,6 +61,8 @@ fn run(lab: &Lab, file: &str, args: &[&str]) -> Ended {
 }
 
 fn run_with_faults(lab: &Lab, file: &str, schedule: &str) -> Ended {
+    // The store does not fail over, so it must promise a longer time than n1 is down for.
+    let file = &file.replacen("failover-time = '100ms'", "failover-time = '2s'", 1);
     until_covered(|times| {
         let limit = format!("--time-limit={}s", 6 * times);
         run(lab, file, &[&limit, "--schedule", schedule])

@@ -246,6 +246,10 @@ impl System for Hosts {
         self.target.connect(self.monitor(node))
     }
 
+    fn failover_time(&self) -> Option<Duration> {
+        self.target.description.promised_failover
+    }
+
     fn refusals(&self) -> Refusals {
         self.target.refusals()
     }

@@ -9,13 +9,13 @@ use std::time::Duration;
 use super::bring_up::Deadline;
 use super::modes::Modes;
 use super::nodes::READY_POLL;
-use super::sdk::Sdk;
 use super::{Cluster, disks};
 use crate::backend::images::Images;
 use crate::faults::Needs;
 use crate::faults::testbed::{Contents, Processes, StartMode};
 use crate::host::disk::{Image, Trace};
 use crate::plan::Setting;
+use crate::runner::recorder::Recorder;
 use crate::targets::{self, library::Library};
 use crate::topology::node::NodeId;
 
@@ -76,14 +76,23 @@ impl Cluster {
             disks: has_disk,
             ..Needs::default()
         };
-        Cluster::with_sdk(
+        Cluster::in_dir(
             Arc::clone(&self.fabric),
             target,
             &Images::default(),
             Arc::clone(&self.dir),
             needs,
-            |_, _| Ok(Sdk::default()),
         )
+    }
+
+    /// Sends what the nodes assert from now on to this history.
+    pub(in crate::backend) fn record_assertions(&self, history: &Recorder) {
+        self.sdk.inbox.open(history.events());
+    }
+
+    /// Returns once all assertions so far are recorded.
+    pub(in crate::backend) fn catch_up_on_assertions(&self) {
+        self.sdk.catch_up();
     }
 
     /// The value of `{data}`.

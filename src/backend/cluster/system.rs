@@ -33,6 +33,10 @@ impl System for Cluster {
         self.target.connect(self.location(node, &self.clients))
     }
 
+    fn failover_time(&self) -> Option<Duration> {
+        self.target.description.promised_failover
+    }
+
     fn refusals(&self) -> Refusals {
         self.target.refusals()
     }

@@ -155,10 +155,6 @@ impl Links for Cluster {
     fn counters(&self, link: Link) -> LinkCounters {
         self.fabric.counters(link)
     }
-
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        self.fabric.probe(links)
-    }
 }
 
 impl Leaders for Cluster {

@@ -71,6 +71,13 @@ pub fn are_alike(own: &[Symptom], other: &[Symptom]) -> bool {
         .any(|it| other.iter().any(|other| it.has_same_cause(other)))
 }
 
+/// A value that is too new can have the same symptom as one that is too old.
+fn is_repeat(other: &Failure, failure: &Failure) -> bool {
+    are_alike(&other.symptoms, &failure.symptoms)
+        && (!matches!(other.problem, Problem::Violation)
+            || other.story.has_responses_of(&failure.story))
+}
+
 impl<'a> Crash<'a> {
     pub fn story(&self, state: &State) -> Story {
         self.before
@@ -121,19 +128,47 @@ impl<'a> Crash<'a> {
         if self.fails_at_flush(trials, &failure.symptoms).await? {
             return Ok(None);
         }
-        // A value that is too new can have the same symptom as one that is too old.
-        let is_same = |other: &Failure| {
-            are_alike(&other.symptoms, &failure.symptoms)
-                && (!matches!(other.problem, Problem::Violation)
-                    || other.story.has_responses_of(&failure.story))
-        };
         Ok(match self.try_on(trials, &unseen.kept).await? {
-            Tried::Failed(other) if is_same(&other) => None,
+            Tried::Failed(other) if is_repeat(&other, failure) => None,
             tried => Some(Mapped {
                 lost: unseen.lost,
                 cures: matches!(tried, Tried::Passed(_)),
             }),
         })
+    }
+
+    /// The victim's peers were only killed, so they keep their writes through memory maps. If the
+    /// failure may need the loss of those, returns whether the state passes with them.
+    pub async fn peers_lack_mapped(
+        &self,
+        trials: &mut Trials<'_>,
+        state: &State,
+        failure: &Failure,
+    ) -> Result<Option<bool>, String> {
+        if self.victim.among.is_none() {
+            return Ok(None);
+        }
+        let (at, answered) = (
+            self.recipe.at,
+            self.before.last_answer_before(self.recipe.at),
+        );
+        let own = match state.losses.all.is_empty() {
+            true => self.states.unseen_writes(self.recipe, answered),
+            false => None,
+        };
+        let mut snapshot = self.snapshot(own.as_ref().map_or(state, |it| &it.kept));
+        if !(self.victim).add_unseen_writes_of_peers(&mut snapshot, at, answered) {
+            return Ok(None);
+        }
+        Ok(
+            match trials
+                .examine(&snapshot, &self.story(state), self.depth)
+                .await?
+            {
+                Tried::Failed(other) if is_repeat(&other, failure) => None,
+                tried => Some(matches!(tried, Tried::Passed(_))),
+            },
+        )
     }
 
     /// Whether a kill at the sync just before has these symptoms. No write is unseen then,
@@ -173,6 +208,10 @@ impl<'a> Crash<'a> {
             if state.losses.all.is_empty()
                 && let Tried::Failed(failure) = crash.try_on(trials, &state).await?
                 && are_alike(&failure.symptoms, symptoms)
+                && crash
+                    .peers_lack_mapped(trials, &state, &failure)
+                    .await?
+                    .is_none()
                 && crash.lacks_mapped(trials, &failure).await?.is_none()
             {
                 return Ok(Some(Kill {

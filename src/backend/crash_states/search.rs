@@ -348,16 +348,20 @@ impl<'a> Search<'a> {
         let began = Instant::now();
         let mut tried = crash.try_on(&mut self.trials, state).await?;
         let took = began.elapsed();
-        let mut mapped = None;
+        let (mut mapped, mut cure) = (None, None);
         if let Tried::Failed(failure) = &tried {
             self.hangs += u32::from(took >= self.of.plan.setting.recovery_deadline());
-            if state.losses.all.is_empty() {
+            cure = crash
+                .peers_lack_mapped(&mut self.trials, state, failure)
+                .await?;
+            if cure.is_none() && state.losses.all.is_empty() {
                 mapped = crash.lacks_mapped(&mut self.trials, failure).await?;
             }
         }
-        if let Some(mapped) = mapped.take_if(|_| self.of.asked.variant == Variant::Kills) {
-            tried = if mapped.cures { Tried::Passed(None) } else { Tried::Undecided };
-            if !mapped.cures && !self.tally.warnings.iter().any(|it| it == UNSEEN_WRITES) {
+        let of_kill = mapped.take_if(|_| self.of.asked.variant == Variant::Kills);
+        if let Some(cures) = cure.or(of_kill.map(|it| it.cures)) {
+            tried = if cures { Tried::Passed(None) } else { Tried::Undecided };
+            if !cures && !self.tally.warnings.iter().any(|it| it == UNSEEN_WRITES) {
                 self.tally.warnings.push(UNSEEN_WRITES.to_owned());
             }
         }

@@ -114,6 +114,22 @@ impl Victim<'_> {
             && (recipe.shape == Shape::All || !self.start_at(recipe.at).is_joining)
     }
 
+    /// Gives the victim's peers the writes through memory maps that they may have made by then, and
+    /// that their disks have seen only later. Returns false if there are none.
+    pub fn add_unseen_writes_of_peers(
+        &self,
+        snapshot: &mut Snapshot,
+        at: Instant,
+        answered: Option<Instant>,
+    ) -> bool {
+        let traces = self.among.into_iter().flat_map(Traces::all);
+        let mut has_any = false;
+        for (node, (trace, own)) in traces.zip(&mut snapshot.nodes).enumerate() {
+            has_any |= node != self.node.0 && trace.add_unseen(&mut own.image, at, answered);
+        }
+        has_any
+    }
+
     /// `own` is the victim's state, and `at` the instant of its recipe.
     pub fn snapshot(&self, own: &Image, at: Instant) -> Snapshot {
         let restored = |(node, it): (usize, &Traced)| Restored {

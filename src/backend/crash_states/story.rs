@@ -351,15 +351,19 @@ impl Story {
         Recorder::going_on((self.shared + self.own.len()) as u64, time)
     }
 
-    /// `lines` are those of [`Self::recorder`].
-    pub fn followed_by(&self, lines: Vec<u8>) -> Result<Story, String> {
-        let mut story = self.clone();
+    /// `lines` are those of [`Self::recorder`]. Each takes its place by its time.
+    pub fn followed_by(self, lines: Vec<u8>) -> Result<Story, String> {
+        let mut story = self;
         if !lines.is_empty() {
             for op in read_events(Cursor::new(lines), "the history after a crash")? {
                 let op = op.map_err(|error| error.to_string())?;
-                let time_ns = op.time.unwrap_or(self.since_ns);
-                story.push(op, time_ns);
+                let time = op.time.max(Some(story.since_ns));
+                let later = story.own.iter().rev().take_while(|it| it.time > time);
+                let at = story.own.len() - later.count();
+                story.own.insert(at, Op { time, ..op });
             }
+            let numbered = (story.shared as u64..).zip(&mut story.own);
+            numbered.for_each(|(index, op)| op.index = index);
         }
         Ok(story)
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
+use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::{Report, Validity};
 use faultbench_workloads::Workload;
 use faultbench_workloads::grammar::{Generator, GrammarCall};
@@ -86,6 +87,16 @@ pub struct Failure {
     pub facts: Option<RunFacts>,
     /// What a library's driver got on this state.
     pub requests: Sent,
+}
+
+impl Failure {
+    fn may_be_lag(&self) -> bool {
+        matches!(self.problem, Problem::Violation)
+            && !self
+                .symptoms
+                .iter()
+                .all(|it| it.is_named(assertions::FAILED))
+    }
 }
 
 /// How far a state is examined.
@@ -248,7 +259,7 @@ impl<'a> Trials<'a> {
         }
         let node = self.new_nodes(depth == Depth::Recorded)?;
         let mut tried = self.on(node, snapshot, story, depth, false).await?;
-        if matches!(&tried, Tried::Failed(it) if matches!(it.problem, Problem::Violation))
+        if matches!(&tried, Tried::Failed(it) if it.may_be_lag())
             && self.of.cluster.library().is_none()
             && self.of.plan.setting.lets_reads_lag()
         {
@@ -338,6 +349,8 @@ impl<'a> Trials<'a> {
         // A failure in a reused process is tried again in a new one.
         let meter =
             (node.states == 1).then(|| CpuMeter::start(&*node.cluster, &setting.topology()));
+        let asserted = story.recorder();
+        node.cluster.record_assertions(&asserted);
         let mut session = Session::new(
             &node.cluster,
             setting,
@@ -357,7 +370,8 @@ impl<'a> Trials<'a> {
         let within = setting.recovery_deadline();
         let late = meter.filter(|_| closed.is_err() && began.elapsed() >= within);
         let overload = late.and_then(|it| it.overload_in_start(&*node.cluster, within));
-        let story = session.into_story();
+        node.cluster.catch_up_on_assertions();
+        let story = session.into_story().followed_by(asserted.take())?;
         let report = self.request.report(story.with_replays())?;
         let validity = report.validity;
         let problem = if validity == Validity::Invalid {

@@ -1,6 +1,5 @@
 //! Injects faults into Maelstrom nodes and their network.
 
-use std::io;
 use std::time::Duration;
 
 use super::cluster::Cluster;
@@ -80,10 +79,8 @@ impl Links for Cluster {
         self.router().network.counters(link)
     }
 
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        for link in links {
-            self.router().network.drops(*link);
-        }
-        Ok(())
+    /// Some exercises are best solved without any message between the nodes.
+    fn may_stay_idle(&self) -> bool {
+        true
     }
 }

@@ -1,6 +1,5 @@
 //! Injects faults into a simulated cluster.
 
-use std::io;
 use std::time::Duration;
 
 use faultbench_stores::protocol::{Op, Reply, Token};
@@ -109,11 +108,6 @@ impl Links for Cluster {
 
     fn counters(&self, link: Link) -> LinkCounters {
         self.wires.counters(link)
-    }
-
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        links.iter().for_each(|link| self.wires.probe(*link));
-        Ok(())
     }
 }
 

@@ -35,7 +35,6 @@ const RETRANSMIT_AFTER_MAX: Duration = Duration::from_secs(2);
 /// Header size and maximum total size of a packet.
 const HEADER_BYTES: usize = 52;
 const PACKET_BYTES_MAX: usize = 1500;
-const PROBE_BYTES: usize = 0;
 
 /// If a link carries more packets than this in one time step, their random values repeat.
 const PACKETS_PER_STEP: u64 = 1 << 12;
@@ -128,11 +127,6 @@ impl Wires {
 
     pub fn counters(&self, link: Link) -> LinkCounters {
         self.counters[self.index(link)].read()
-    }
-
-    /// Sends a probe packet, which is counted but not delivered.
-    pub fn probe(&self, link: Link) {
-        self.judge(link, PROBE_BYTES);
     }
 
     fn judge(&self, link: Link, bytes: usize) -> Delivery {

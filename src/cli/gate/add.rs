@@ -263,7 +263,9 @@ fn text(added: &Added) -> String {
         "fails in",
         &format!("{} of {} runs", rate.shown, rate.runs),
     );
-    fields(&mut out, "needs", added.needs.in_words());
+    let had = added.needs.in_words();
+    let had = had.map(|it| format!("what every measured run had, cause or not: {it}"));
+    fields(&mut out, "needs", had);
     fields(&mut out, "note", shrunk::varied(&added.variations));
     let wanted = 100.0 * MISSED_MAX;
     let missed = match added.missed < MISSED_MAX {

@@ -2,13 +2,17 @@
 
 use std::io;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
 use crate::faults::disk_fault::{DiskFault, Failure};
 
 /// A disk's active fault, if any.
 #[derive(Debug, Default)]
-pub struct Health(Mutex<State>);
+pub struct Health {
+    state: Mutex<State>,
+    /// Releases the operations that a slow disk holds.
+    fault_changed: Condvar,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -69,14 +73,15 @@ impl Health {
     }
 
     pub(super) fn aim(&self, fault: Option<DiskFault>, at_held_operation: bool) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.fault = fault;
         state.is_aimed = at_held_operation;
         state.has_struck = false;
+        self.fault_changed.notify_all();
     }
 
     pub fn fault(&self) -> Option<DiskFault> {
-        self.0.lock().fault
+        self.state.lock().fault
     }
 
     /// Whether a fault makes operations return errors.
@@ -89,23 +94,23 @@ impl Health {
 
     /// Whether a fault has failed an operation since [`Health::forget_failures`].
     pub fn has_failed(&self) -> bool {
-        self.0.lock().has_failed
+        self.state.lock().has_failed
     }
 
     /// Like [`Health::has_failed`], for reads alone.
     pub(crate) fn has_failed_a_read(&self) -> bool {
-        self.0.lock().has_failed_a_read
+        self.state.lock().has_failed_a_read
     }
 
     pub fn forget_failures(&self) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.has_failed = false;
         state.has_failed_a_read = false;
     }
 
     /// The number of file operations affected by faults so far.
     pub fn met(&self) -> u64 {
-        self.0.lock().met
+        self.state.lock().met
     }
 
     /// Applies the active fault before an operation, which a trigger may have held.
@@ -120,7 +125,7 @@ impl Health {
         needs_room: bool,
         was_held: bool,
     ) -> io::Result<Effect> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.is_aimed &= !was_held;
         let of_content = !matches!(op, FileOp::Name | FileOp::Remove);
         let fault = state.fault;
@@ -146,9 +151,9 @@ impl Health {
         state.has_struck = true;
         state.has_failed |= !matches!(result, Ok(Effect::Whole | Effect::Ignored));
         state.has_failed_a_read |= op == FileOp::Read && result.is_err();
-        drop(state);
         if let Some(DiskFault::Slow(by)) = fault {
-            std::thread::sleep(by);
+            let lasts = |state: &mut State| state.fault == fault;
+            self.fault_changed.wait_while_for(&mut state, lasts, by);
         }
         result.map_err(io::Error::from_raw_os_error)
     }
@@ -185,6 +190,21 @@ mod tests {
         let lying = passes(Some(DiskFault::LyingSync));
         assert_eq!(lying, [well, well, well, well, Some(Effect::Ignored)]);
         assert_eq!(health.met(), 2 + 3 + 3 + 1);
+    }
+
+    #[test]
+    fn the_end_of_a_slow_disk_releases_its_operations() {
+        let health = Health::default();
+        health.set(Some(DiskFault::Slow(std::time::Duration::from_hours(24))));
+        std::thread::scope(|scope| {
+            let write = scope.spawn(|| health.effect(FileOp::Write, false));
+            while health.met() == 0 {
+                std::thread::yield_now();
+            }
+            assert!(!write.is_finished());
+            health.set(None);
+            assert_eq!(write.join().unwrap().ok(), Some(Effect::Whole));
+        });
     }
 
     #[test]

@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use super::image::Image;
 use super::model::{Change, CrashState, Entry, Shape};
 use super::restore::Restore;
-use super::trace::{Conduct, FileOperation, Replay, Trace};
+use super::trace::{Conduct, FileOperation, Replay, Trace, write_unseen};
 use crate::faults::loss::{LeftBy, Loss, Losses, Reason};
 use crate::faults::trigger::Operation;
 use crate::text::pattern::file_class;
@@ -243,32 +243,19 @@ impl States<'_> {
         restored(&replay, state)
     }
 
-    /// The writes through a memory map that the disk sees only between the recipe's point and the
-    /// next sync. The node may have made them before that point, and then a kill keeps them. A sync
-    /// that began before the node last `answered` may lack the writes of that call.
+    /// See [`Trace::unseen`].
     pub(crate) fn unseen_writes(
         &self,
         recipe: &Recipe,
         answered: Option<Instant>,
     ) -> Option<Unseen> {
-        let mut flushes = self.trace.flushes.iter();
-        let flush = flushes.find(|it| it.end >= recipe.at && Some(it.start) > answered);
-        let until = flush.map_or(recipe.at, |it| it.end);
-        let later = self.trace.steps.iter().skip(recipe.point);
-        let later = later.take_while(|it| it.at < until || !it.change.is_sync());
-        let mut mapped = later.filter(|it| it.is_mapped).peekable();
+        let mut mapped = self
+            .trace
+            .unseen(recipe.point, recipe.at, answered)
+            .peekable();
         mapped.peek()?;
         let mut kept = self.shaped(recipe, Shape::All);
-        let mut bytes = BTreeMap::<String, u64>::new();
-        for step in mapped {
-            if let Change::Data { file, edit } = &step.change
-                && edit.range.end <= kept.image.size(*file)
-                && let Some(name) = kept.image.name(*file)
-            {
-                kept.image.write(*file, edit.range.start, &step.data);
-                *bytes.entry(name.to_string_lossy().into()).or_default() += step.data.len() as u64;
-            }
-        }
+        let bytes = write_unseen(mapped, &mut kept.image);
         let lost = Vec::from_iter(bytes.into_iter().map(|(file, bytes)| Loss {
             file,
             bytes,

@@ -1,6 +1,6 @@
 //! A recording of all changes to a disk, with their data and times, and its replay in memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Instant;
 
@@ -156,6 +156,34 @@ impl Trace {
         replay.image
     }
 
+    /// The writes through a memory map that the disk sees only between a point, which is `at` this
+    /// instant, and the next sync. The node may have made them before, and then a kill keeps them.
+    /// A sync that began before the store last `answered` may lack the writes of that call.
+    pub(super) fn unseen(
+        &self,
+        point: usize,
+        at: Instant,
+        answered: Option<Instant>,
+    ) -> impl Iterator<Item = &Step> {
+        let mut flushes = self.flushes.iter();
+        let flush = flushes.find(|it| it.end >= at && Some(it.start) > answered);
+        let until = flush.map_or(at, |it| it.end);
+        let later = self.steps.iter().skip(point);
+        let later = later.take_while(move |it| it.at < until || !it.change.is_sync());
+        later.filter(|it| it.is_mapped)
+    }
+
+    /// Adds these writes to the [image](Self::image_at) of an instant. False if there are none.
+    pub(crate) fn add_unseen(
+        &self,
+        image: &mut Image,
+        at: Instant,
+        answered: Option<Instant>,
+    ) -> bool {
+        let point = self.steps.iter().take_while(|it| it.at < at).count();
+        !write_unseen(self.unseen(point, at, answered), image).is_empty()
+    }
+
     pub(super) fn replay(&self, conduct: Conduct) -> Replay<'_> {
         Replay {
             steps: &self.steps,
@@ -166,6 +194,24 @@ impl Trace {
             conduct,
         }
     }
+}
+
+/// Leaves out the writes that do not fit the image yet. Returns the bytes written to each file.
+pub(super) fn write_unseen<'a>(
+    steps: impl Iterator<Item = &'a Step>,
+    image: &mut Image,
+) -> BTreeMap<String, u64> {
+    let mut bytes = BTreeMap::<String, u64>::new();
+    for step in steps {
+        if let Change::Data { file, edit } = &step.change
+            && edit.range.end <= image.size(*file)
+            && let Some(name) = image.name(*file)
+        {
+            *bytes.entry(name.to_string_lossy().into()).or_default() += step.data.len() as u64;
+            image.write(*file, edit.range.start, &step.data);
+        }
+    }
+    bytes
 }
 
 pub(super) struct Replay<'a> {

@@ -14,21 +14,18 @@ mod lane;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
+use std::net::{Ipv4Addr, SocketAddrV4, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures_util::FutureExt;
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 
 pub use diversion::Diversion;
 
+use super::HUB_OCTET;
 use super::control::Control;
 use super::link::{Links, Port};
-use super::{DISCARD_PORT, HUB_OCTET};
 use crate::faults::link::Link;
 use crate::faults::link::conditions::Conditions;
 use crate::faults::link::counters::LiveCounters;
@@ -40,13 +37,12 @@ use gate::{GateId, ProxyListener};
 const NETS: std::ops::RangeInclusive<u8> = 77..=126;
 const NET_PORT: u16 = 7777;
 
-/// How long a probe connection stays open.
-const PROBE_MAX: Duration = Duration::from_secs(1);
-
 /// The network and the runtime that runs its proxies. Dropping this value stops the proxies.
 pub(super) struct Loopback {
     pub network: Arc<Network>,
     carriers: Option<Runtime>,
+    /// Reserves the subnet.
+    _hub: TcpListener,
 }
 
 pub(super) struct Network {
@@ -83,10 +79,10 @@ impl Loopback {
             gates: Mutex::default(),
             changed: watch::Sender::new(()),
         });
-        carriers.spawn(discard(hub));
         Ok(Loopback {
             network,
             carriers: Some(carriers),
+            _hub: hub,
         })
     }
 
@@ -112,25 +108,11 @@ fn free_net() -> io::Result<(u8, TcpListener)> {
     let mut taken = io::Error::from(io::ErrorKind::AddrInUse);
     for net in NETS {
         match TcpListener::bind((Ipv4Addr::new(127, net, 0, HUB_OCTET), NET_PORT)) {
-            Ok(listener) => {
-                listener.set_nonblocking(true)?;
-                return Ok((net, listener));
-            }
+            Ok(listener) => return Ok((net, listener)),
             Err(error) => taken = error,
         }
     }
     Err(taken)
-}
-
-/// Accepts probes and discards their data.
-async fn discard(hub: TcpListener) {
-    let Ok(hub) = tokio::net::TcpListener::from_std(hub) else {
-        return;
-    };
-    while let Ok((mut probe, _)) = hub.accept().await {
-        let drain = async move { drop(probe.read_to_end(&mut Vec::new()).await) };
-        tokio::spawn(drain.boxed());
-    }
 }
 
 impl Network {
@@ -215,22 +197,6 @@ impl Network {
     pub(super) fn count(&self) {
         let gates = self.gates.lock();
         gates.values().for_each(|gate| gate.count(self));
-    }
-
-    /// Sends a few bytes over a link.
-    pub(super) fn probe(self: &Arc<Network>, link: Link) -> io::Result<()> {
-        let to = SocketAddrV4::new(self.address(Port::Node(link.to)), DISCARD_PORT);
-        let gate = SocketAddr::V4(self.redirect(link.from, to, true)?);
-        let probe = async move {
-            let mut stream = tokio::net::TcpStream::connect(gate).await?;
-            stream.write_all(b"faultbench").await?;
-            std::future::pending::<io::Result<()>>().await
-        };
-        // Create the timer inside the task. A timer created here would belong to the caller's
-        // runtime, which may shut down before the probe ends.
-        self.carriers
-            .spawn(async { tokio::time::timeout(PROBE_MAX, probe).await });
-        Ok(())
     }
 }
 

@@ -110,7 +110,8 @@ pub fn label(campaign: &Campaign, finding: &Finding) -> Option<&'static str> {
 /// The fault that the finding is blamed on, and the evidence for that.
 pub fn cause(finding: &Finding) -> String {
     let Some(fault) = finding.aimed.as_ref().or(finding.cause.as_ref()) else {
-        return "none. The failure showed before any fault, or in a run without one.".to_owned();
+        return "none. The failure showed before any fault took effect, or in a run without one."
+            .to_owned();
     };
     let evidence = match finding.reruns {
         Some(odds) if odds.failed_with_fault + odds.passed_with_fault == 0 => format!(
@@ -127,9 +128,9 @@ pub fn cause(finding: &Finding) -> String {
             fault. Continue with --resume."
             .to_owned(),
         None if finding.is_confirmed => {
-            "A rerun without this fault did not show the failure.".to_owned()
+            "A rerun without this fault passed, and the failure showed again with it.".to_owned()
         }
-        None => "No rerun without this fault has confirmed it.".to_owned(),
+        None => "Too few runs with and without this fault have been made to confirm it.".to_owned(),
     };
     let doubt = if finding.is_in_doubt() { " (suspected)" } else { "" };
     format!("{}{doubt}. {evidence}", escaped(fault))

@@ -79,6 +79,7 @@ fn limit(campaign: &Campaign) -> Option<String> {
                     .unwrap_or_else(undecided),
             )
         }
+        Exit::Unknown => Some(campaign.unconfirmed_loss().unwrap_or_else(undecided)),
         _ => Some(undecided()),
     }
 }

@@ -122,7 +122,9 @@ fn line<'a>(row: &'a Row, campaign: &Campaign) -> Line<'a> {
     let noun = if findings.len() == 1 { "finding" } else { "findings" };
     let findings = format!("{noun} {}", findings.join(", "));
     let answer = match row.answer {
-        Answer::Holds | Answer::BarelyTested if campaign.exercised.has_cut_nothing(row) => {
+        Answer::Holds | Answer::BarelyTested | Answer::NotTested
+            if campaign.exercised.has_cut_nothing(row) =>
+        {
             "proves nothing: no packet tried to cross a partition. If the clients do the \
              replication, set clients = \"beside\""
                 .to_owned()

@@ -1,11 +1,14 @@
 //! What became of a fault.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::faults::effects::Effects;
+use crate::faults::effects::{Effects, Members};
 use crate::faults::evidence::Evidence;
 use crate::faults::loss::Discarded;
 use crate::faults::node_states::NodeStates;
+use crate::plan::Setting;
 use crate::plan::schedule::PlannedFault;
 use crate::runner::steps::{ProblemKind, StepOutcome};
 use crate::text::names::Name;
@@ -14,6 +17,8 @@ use crate::topology::node::NodeId;
 
 /// A shorter fault tests the recovery, and not a failover.
 const FAILOVER_MS_MIN: u64 = 300;
+/// A busy machine delays any fault by less.
+const LATE_MS_MIN: u64 = 1000;
 
 /// One fault as it happened.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -40,6 +45,11 @@ pub struct FaultRecord {
     /// Whether it was planned to end before any store could be expected to fail over.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) brief: bool,
+    /// Whether it needs operations, and began so late that most of them were over.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) missed_the_load: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) silence: Option<Silence>,
     /// Nodes that were cut off from a majority. A partition lists only those that it cut off by
     /// itself, if there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -60,6 +70,20 @@ pub struct FaultRecord {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
     pub evidence: Evidence,
+}
+
+/// The longest time without service in a fault, if it exceeds the target's `failover-time`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Silence {
+    /// The start of the fault, or the last response that served an operation.
+    pub begin_ns: i64,
+    /// Each connected node has failed an operation that began at this time or later.
+    pub end_ns: i64,
+    pub failover_ms: u64,
+    /// Evidence that the machine was too busy for a failover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overload: Option<String>,
 }
 
 impl FaultRecord {
@@ -83,6 +107,8 @@ impl FaultRecord {
             nodes: Vec::new(),
             before: NodeStates::default(),
             brief: false,
+            missed_the_load: false,
+            silence: None,
             minority_side: Vec::new(),
             stopped: Vec::new(),
             discarded: Vec::new(),
@@ -98,6 +124,20 @@ impl FaultRecord {
         // A fault that is fed to a run does not know its end, and a burst holds up the clock.
         let lasted_ms = lasted_ns.unsigned_abs() / 1_000_000;
         self.brief = planned.lasts_ms().max(lasted_ms / 2) < FAILOVER_MS_MIN;
+    }
+
+    pub(super) fn note_delay(&mut self, planned: &PlannedFault, late: Duration, setting: &Setting) {
+        let in_load_ms = |late_ms: u64| {
+            let end_ms = planned.end_ms.saturating_add(late_ms);
+            (end_ms.min(setting.time_limit_ms)).saturating_sub(planned.start_ms + late_ms)
+        };
+        let (does, late_ms) = (self.effects(), late.as_millis() as u64);
+        let acts_alone = does.restarts()
+            || does.is_after_the_run()
+            || does.members != Members::Unchanged
+            || self.maintenance;
+        self.missed_the_load =
+            !acts_alone && late_ms >= LATE_MS_MIN && 2 * in_load_ms(late_ms) < in_load_ms(0);
     }
 
     /// A replay asks for `kill` where its faults have the kind `kill:n1`.
@@ -149,6 +189,14 @@ impl FaultRecord {
 
     pub fn observed(&self) -> bool {
         matches!(self.evidence, Evidence::Installed { .. })
+    }
+
+    /// Whether it was in place, and nothing shows that it has touched the store.
+    pub(crate) fn had_no_effect(&self) -> bool {
+        matches!(self.evidence, Evidence::Indeterminate { .. })
+            && self.stopped.is_empty()
+            && !self.effects().restarts()
+            && !self.effects().is_after_the_run()
     }
 
     /// Whether this is maintenance that `other` cut short at one of the node's file operations.

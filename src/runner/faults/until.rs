@@ -1,18 +1,19 @@
 //! When a fault ends, and who hears of its course.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::FaultRecord;
+use super::record::FaultRecord;
+use super::timing::Timing;
 use crate::faults::evidence::Injected;
 use crate::runner::stop::Stop;
 
 pub(in crate::runner) enum Until {
     Time(Instant),
-    /// The time is not known in advance.
-    Told(Stop),
+    Planned(Arc<Timing>),
     Asked(Demand),
 }
 
@@ -21,6 +22,7 @@ pub(in crate::runner) struct Demand {
     /// It ends at either of these.
     pub told: Stop,
     pub end: Instant,
+    pub asked: Instant,
     /// The caller is waiting, so it is not tried again after this time.
     pub gives_up: Instant,
     pub stage: watch::Sender<Stage>,
@@ -39,10 +41,10 @@ impl Until {
     pub(super) async fn reached(&self, stop: &Stop) {
         match self {
             Until::Time(end) => drop(stop.sleep_until(*end).await),
-            Until::Told(end) => tokio::select! {
+            Until::Planned(timing) => tokio::select! {
                 biased;
                 () = stop.requested() => {}
-                () = end.requested() => {}
+                () = timing.until_end() => {}
             },
             Until::Asked(it) => tokio::select! {
                 biased;
@@ -56,7 +58,14 @@ impl Until {
     pub(super) async fn sleep_within(&self, time: Instant, stop: &Stop) -> bool {
         match self {
             Until::Time(end) => time < *end && stop.sleep_until(time).await,
-            Until::Told(end) => end.sleep_until(time).await && !stop.is_requested(),
+            Until::Planned(timing) => {
+                timing.end().is_none_or(|end| time < end)
+                    && tokio::select! {
+                        biased;
+                        () = timing.until_end() => false,
+                        is_due = stop.sleep_until(time) => is_due,
+                    }
+            }
             Until::Asked(it) => {
                 time < it.end.min(it.gives_up)
                     && it.told.sleep_until(time).await
@@ -65,12 +74,33 @@ impl Until {
         }
     }
 
+    /// The end of a fault without a trigger, which begins now.
+    pub(super) fn with_delay(mut self) -> Until {
+        match &mut self {
+            Until::Planned(timing) => timing.begin(),
+            Until::Asked(demand) => demand.end += demand.asked.elapsed(),
+            Until::Time(_) => {}
+        }
+        self
+    }
+
+    /// For a fault that waits for its trigger or is skipped, and so delays no other.
+    pub(super) fn settle(&self) {
+        if let Until::Planned(timing) = self {
+            timing.settle();
+        }
+    }
+
+    pub(super) fn late(&self) -> Duration {
+        if let Until::Planned(timing) = self { timing.late() } else { Duration::ZERO }
+    }
+
     /// The end of a fault whose trigger has just fired.
     pub(super) fn after_trigger(self, lasts: Duration) -> Until {
         let end = Instant::now() + lasts;
         match self {
             Until::Asked(demand) => Until::Asked(Demand { end, ..demand }),
-            Until::Time(_) | Until::Told(_) => Until::Time(end),
+            Until::Time(_) | Until::Planned(_) => Until::Time(end),
         }
     }
 

@@ -251,20 +251,16 @@ fn a_cause_stays_open_until_its_contrast_has_run() {
             "a failed run needs a rerun",
         ],
     );
-    let resumed = night.search(
-        &store,
-        Process {
-            time_limit_s: 0,
-            ..runs(9)
-        },
-    );
+    let without_time = Process {
+        time_limit_s: 0,
+        ..runs(9)
+    };
+    // The reruns that a pass needs are made in overtime.
+    let resumed = night.search(&store, without_time);
     expect(
         &resumed,
         Exit::Valid,
-        &[
-            "3 runs: ",
-            "Lost write after a power cut (known; cause not confirmed)",
-        ],
+        &["Lost write after a power cut (known)"],
     );
 }
 

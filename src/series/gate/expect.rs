@@ -78,8 +78,9 @@ impl Surprise {
 
     fn of_unmet(missing: &Conditions) -> Surprise {
         let problem = format!(
-            "the bug needs {}, which this run lacked; change the plan or the store's settings to \
-             bring that back, or take it out of the case's `needs` if it is gone for good",
+            "every run that showed the bug had {}, which this run lacked; change the plan or the \
+             store's settings to bring that back, or take it out of the case's `needs` if the bug \
+             can do without it",
             missing.in_words().unwrap_or_default()
         );
         Surprise::new(Exit::Coverage, UNMET, problem)
@@ -223,6 +224,17 @@ impl Expectation {
                 let problem = format!(
                     "the cause of `{}` is not confirmed: it looks like a known finding, but no \
                      rerun with the same faults has shown it again; examine this run",
+                    judgement.findings[*at].symptom
+                );
+                Surprise::new(exit, "open", problem)
+            }
+            Some(Gap::Unconfirmed(at)) => {
+                let advice = match judgement.confirmations.is_empty() {
+                    true => "it is too rare for reruns to tell; examine this run",
+                    false => "the reruns are not finished; continue with --resume",
+                };
+                let problem = format!(
+                    "the cause of `{}` is not confirmed: it looks like a known finding, but {advice}",
                     judgement.findings[*at].symptom
                 );
                 Surprise::new(exit, "open", problem)

@@ -54,8 +54,11 @@ pub(super) fn followed_up(
         let judgement = case.expectation.judge(it);
         // A run on an overloaded machine needs another try once its failure no longer counts.
         let has_retry = (judgement.needs.iter()).any(|it| matches!(it, Need::Retry { .. }));
-        let exit = judgement.exit();
-        (exit == Exit::Coverage || exit == Exit::Unknown && has_retry)
+        let (exit, can_go_on) = (
+            judgement.exit(),
+            has_retry || !judgement.confirmations.is_empty(),
+        );
+        (exit == Exit::Coverage || exit == Exit::Unknown && can_go_on)
             && !judgement.sightings.is_empty()
     };
     job.continues = earlier.filter(is_open).cloned();

@@ -172,7 +172,7 @@ impl<'a> Scales<'a> {
         // Most differences between dumps appear when a node reads its files again.
         let is_difference = symptom.is_some_and(Symptom::is_difference);
         let cause = harshest(&suspects, |it| is_difference && it.kills())
-            .or_else(|| harshest(&suspects, |_| true));
+            .or_else(|| harshest(&suspects, |it| !it.had_no_effect));
         let contrast = cause.map(|it| without_name(run, |name| it.is_called(name)));
         Claim {
             is_certain: true,

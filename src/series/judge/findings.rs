@@ -32,6 +32,22 @@ impl Finding {
             .find_map(|it| it.failure.flaw.as_ref())
     }
 
+    /// One pass without the fault may be chance, unless the failure has also repeated with it.
+    pub fn has_confirmed_cause(&self, runs: &[Run]) -> bool {
+        let best = self.best();
+        let has_repeated = self.runs().len() > 1 || runs[best.run].is_shrunk;
+        best.is_confirmed
+            && match self.odds {
+                Some(odds) => odds.confirm_the_cause(),
+                None => best.cause.is_none() || has_repeated,
+            }
+    }
+
+    /// Whether it is wrong data, which a fault excuses although reruns have not confirmed that.
+    pub fn is_unconfirmed_loss(&self) -> bool {
+        !self.symptom.is_outage() && self.odds.is_some_and(|it| !it.confirm_the_cause())
+    }
+
     fn runs(&self) -> BTreeSet<usize> {
         self.sightings.iter().map(|it| it.run).collect()
     }

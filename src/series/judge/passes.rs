@@ -23,7 +23,9 @@ pub(super) fn demand(
     demand_verdicts(runs, policy, judgement);
     demand_reads(runs, reruns, policy, judgement);
     for (at, finding) in judgement.findings.iter().enumerate() {
-        if finding.odds.is_some_and(|it| it.never_repeats()) {
+        if finding.is_unconfirmed_loss() {
+            judgement.gaps.push(Gap::Unconfirmed(at));
+        } else if finding.odds.is_some_and(|it| it.never_repeats()) {
             judgement.gaps.push(Gap::Unrepeated(at));
         }
     }

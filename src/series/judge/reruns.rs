@@ -144,11 +144,22 @@ impl<'a> Contrasts<'a> {
             if let Some((sighting, odds)) = measured.min_by_key(rank) {
                 needs.push((odds.runs(), self.lacking(sighting, odds)));
                 finding.odds = Some(odds);
+            } else if self.lacks_a_repeat(finding) {
+                needs.push((usize::MAX, self.more(finding.best().run, &[], 1, true)));
             }
         }
         // The findings take turns, so that a rare one does not use up the time of the others.
         sort_few(&mut needs, |(runs, _)| *runs);
         needs.into_iter().flat_map(|(_, own)| own).collect()
+    }
+
+    /// Whether a failure that counts has passed without its fault, and has not run again with it.
+    fn lacks_a_repeat(&self, finding: &Finding) -> bool {
+        let best = finding.best();
+        best.standing == Standing::Counts
+            && best.is_confirmed
+            && !finding.has_confirmed_cause(self.runs)
+            && self.of(best.run, &[]).is_empty()
     }
 
     fn passes(&self, of: &Sighting, without: &[Removal]) -> usize {

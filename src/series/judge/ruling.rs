@@ -58,8 +58,10 @@ pub(crate) enum Gap {
     Preempted(Option<String>),
     /// A known failure has ended each run with some faults before its data was read.
     Unchecked,
-    /// In a gate, the finding at this position has not shown again with its known cause.
+    /// In a gate, the outage at this position has not shown again with its known cause.
     Unrepeated(usize),
+    /// The finding at this position is wrong data, and reruns have not confirmed its excuse.
+    Unconfirmed(usize),
     /// No run with a verdict has had this fault, which every search needs.
     NeverInjected(&'static str),
     /// No run of a regression case had its faults.
@@ -120,6 +122,10 @@ impl Sighting {
 
 impl Gap {
     pub fn exit(&self) -> Exit {
-        if let Gap::NoVerdict { exit, .. } = self { *exit } else { Exit::Coverage }
+        match self {
+            Gap::NoVerdict { exit, .. } => *exit,
+            Gap::Unconfirmed(_) => Exit::Unknown,
+            _ => Exit::Coverage,
+        }
     }
 }

@@ -110,6 +110,9 @@ pub(crate) struct Fault {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub aimed: Option<String>,
     pub reach: Reach,
+    /// It was injected, but nothing shows that it has touched the store.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub had_no_effect: bool,
     /// A rerun aims the fault by this.
     #[serde(skip_serializing_if = "NodeStates::is_empty")]
     pub before: NodeStates,

@@ -92,6 +92,7 @@ fn fault(id: u32, text: &str) -> Fault {
         milder,
         aimed: text.contains('@').then(String::new),
         reach,
+        had_no_effect: reach == Reach::Injected && !word.contains("power") && word != "kill",
         tests: (reach == Reach::Observed).into(),
         class: class(word),
         planned_class: class(word),

@@ -164,6 +164,7 @@ fn fault_of(planned: &PlannedFault, run: &Record, results: Option<&Results>) -> 
         Some((results, record)) if record.was_injected() => {
             fault.before = states_before(planned, results);
             fault.reach = if record.observed() { Reach::Observed } else { Reach::Injected };
+            fault.had_no_effect = record.had_no_effect();
             if !results.symptoms.is_empty() && results.was_only_a_kill(record) {
                 fault.word = KILL.name.to_owned();
                 fault.names = vec![fault.word.clone()];

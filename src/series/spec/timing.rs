@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::RunSpec;
 use crate::plan::Setting;
 use crate::targets::description::Description;
+use crate::verdict::failover;
 
 pub(super) struct Times {
     pub fault: Duration,
@@ -33,7 +34,7 @@ impl RunSpec {
     pub fn failover_ms(&self, target: &Description) -> u64 {
         match self.notices_of(target).as_millis() as u64 {
             0 => USUAL.calm.as_millis() as u64,
-            notices_ms => notices_ms * 6 / 5 + 300,
+            notices_ms => failover::noticed_ms(notices_ms),
         }
     }
 

@@ -30,13 +30,33 @@ impl Context<'_> {
         if let Some(sentence) = loss.and_then(|it| self.after_the_restart(it)) {
             return Some(sentence);
         }
+        let restarted = self.restarted_ns.filter(|it| *it <= whole.1);
+        let restarted = restarted.map(|it| format!("Before it showed, {}", restart(it)));
+        let faults = self.of_faults(operations, finding, loss, whole);
+        let sentences = Vec::from_iter(restarted.into_iter().chain(faults));
+        Some(sentences.join(" ")).filter(|it| !it.is_empty())
+    }
+
+    /// The faults that may have touched the store.
+    fn windows(&self) -> impl DoubleEndedIterator<Item = &FaultWindow> + Clone {
+        let windows = self.statistics.windows.iter();
+        windows.filter(|it| !self.record(it).is_some_and(FaultRecord::had_no_effect))
+    }
+
+    fn of_faults(
+        &self,
+        operations: &[Operation],
+        finding: &Finding,
+        loss: Option<Loss<'_>>,
+        whole: (i64, i64),
+    ) -> Option<String> {
         let mut named = Vec::new();
         let suspects = loss.map_or_else(|| operations.to_vec(), Loss::suspects);
         let sentence = loss.and_then(|it| self.before_the_loss(it, &mut named));
         let sentence = sentence.or_else(|| self.during_the_add(operations, finding, &mut named));
         let mut sentence = sentence.or_else(|| self.most_relevant(&suspects, whole, &mut named))?;
         sentence.extend(loss.and_then(|_| self.harmless_cut(&named)));
-        let windows = self.statistics.windows.iter();
+        let windows = self.windows();
         let unnamed = windows.filter(|it| it.begin <= whole.1 && !named.contains(&it.fault));
         let (others, mut earlier): (Vec<_>, Vec<_>) = unnamed.partition(|it| overlaps(it, whole));
         earlier.retain(|_| may_be_older(operations, finding));
@@ -64,7 +84,7 @@ impl Context<'_> {
             .iter()
             .find(is_add)
             .filter(|_| finding.anomaly == "duplicated")?;
-        let mut windows = self.statistics.windows.iter();
+        let mut windows = self.windows();
         let window = windows.find(|it| is_during(it, add) && Some(it.begin) >= add.begin_ns)?;
         named.push(window.fault);
         Some(format!("Fault during its add: {}.", describe(window)))
@@ -98,7 +118,6 @@ impl Context<'_> {
         whole: (i64, i64),
         named: &mut Vec<u64>,
     ) -> Option<String> {
-        let windows = &self.statistics.windows;
         let wrong = || operations.iter().rev().filter(|op| op.wrong);
         let others = operations
             .iter()
@@ -116,7 +135,7 @@ impl Context<'_> {
         }
         // The latest wrong answer is the one that completes the violation.
         let only = operations.iter().filter(|_| operations.len() == 1);
-        let during = |op| windows.iter().filter(move |window| is_during(window, op));
+        let during = |op| self.windows().filter(move |window| is_during(window, op));
         for mut active in wrong().chain(only).map(during) {
             let Some(faults) = list(active.clone()) else {
                 continue;
@@ -128,7 +147,7 @@ impl Context<'_> {
                 note.unwrap_or_default()
             ));
         }
-        let between = windows.iter().filter(|window| overlaps(window, whole));
+        let between = self.windows().filter(|window| overlaps(window, whole));
         for window in between.clone().rev() {
             let mut later = wrong().filter(|op| op.begin_ns > Some(window.begin));
             if let Some(op) = later.find(|op| self.isolates(window, op.node.as_deref())) {
@@ -152,24 +171,20 @@ impl Context<'_> {
 
     /// For calls that no fault has overlapped.
     fn previous(&self, whole: (i64, i64), named: &mut Vec<u64>) -> Option<String> {
-        let windows = &self.statistics.windows;
-        let earlier = windows.iter().filter(|window| window.begin < whole.0);
+        let earlier = self.windows().filter(|window| window.begin < whole.0);
         let when = format!("the problem appeared at {:.2} s", whole.1 as f64 / 1e9);
         match earlier.max_by_key(|window| window.end) {
             Some(window) => {
                 named.push(window.fault);
                 let previous = describe(window);
-                let restarted = self
-                    .restarted_ns
-                    .filter(|it| (window.begin..whole.1).contains(it));
-                let since =
-                    restarted.map_or(String::new(), |it| format!(" After it, {}", restart(it)));
                 Some(format!(
-                    "No fault was active when {when}. The previous fault was {previous}.{since}"
+                    "No fault was active when {when}. The previous fault was {previous}."
                 ))
             }
-            None => (!windows.is_empty())
-                .then(|| format!("No fault was involved: {when}, before the first fault.")),
+            None if self.windows().next().is_none() => None,
+            None => Some(format!(
+                "No fault was involved: {when}, before the first fault."
+            )),
         }
     }
 
@@ -178,7 +193,7 @@ impl Context<'_> {
     pub(super) fn circumstances(&self, finding: &Finding, operations: &[Operation]) -> Vec<String> {
         let ends = operations.iter().filter_map(|op| op.end_ns.or(op.begin_ns));
         let until = ends.max().unwrap_or(i64::MAX);
-        let windows = self.statistics.windows.iter();
+        let windows = self.windows();
         let mut earlier = windows.filter(|window| window.begin <= until);
         let Some(first) = earlier.next() else {
             return vec!["without faults".to_owned()];
@@ -211,7 +226,7 @@ impl Context<'_> {
                 missed.begin_ns >= Some(window.begin) && !missed_was_isolated
             });
         let since_missed = missed.and_then(|op| op.begin_ns.zip(wrong.end_ns));
-        let mut windows = self.statistics.windows.iter();
+        let mut windows = self.windows();
         let was_active = windows.any(|it| since_missed.is_some_and(|span| overlaps(it, span)));
         let write = Loss::of(finding, operations).map(|it| it.write);
         let under = format!("under a {} fault", first.family);
@@ -241,11 +256,7 @@ impl Context<'_> {
                 || self.stops(window, Some(node))
                 || self.isolates(window, Some(node)) != self.isolates(window, Some(leader))
         };
-        let mut active = self
-            .statistics
-            .windows
-            .iter()
-            .filter(|it| is_during(it, op));
+        let mut active = self.windows().filter(|it| is_during(it, op));
         (op.is_acknowledged_write()
             && node != leader
             && self.are_peers(node, leader)
@@ -273,7 +284,7 @@ impl Context<'_> {
 
     /// The partition that isolated the operation's node during the operation.
     fn isolation(&self, op: &Operation) -> Option<&FaultWindow> {
-        let mut windows = self.statistics.windows.iter();
+        let mut windows = self.windows();
         windows.find(|window| is_during(window, op) && self.isolates(window, op.node.as_deref()))
     }
 
@@ -328,9 +339,7 @@ impl Context<'_> {
         let mut note = String::new();
         // Two partitions together may leave no majority.
         let partitions = self
-            .statistics
-            .windows
-            .iter()
+            .windows()
             .filter(|it| Effects::named(&it.family).is_partition());
         let is_alone = partitions.filter(|it| is_during(it, wrong)).count() == 1;
         if is_active && is_alone && has_sides && !self.isolates(window, Some(node)) {

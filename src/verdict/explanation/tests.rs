@@ -154,7 +154,12 @@ fn the_fault_is_placed_in_time() {
         (4, 5, 3, "Earlier, n3 was cut off from the leader n1"),
         (4, 5, 2, "Fault between these operations"),
         (0, 1, 3, "at 7.00 s. The previous fault was partition"),
-        (0, 1, 3, "After it, nodes were stopped and started again"),
+        (
+            0,
+            1,
+            3,
+            "Before it showed, nodes were stopped and started again",
+        ),
         (8, 9, 3, "before the first fault"),
         (1, 8, 1, "the leader n1 was cut off from the majority"),
     ] {

@@ -11,7 +11,7 @@ use crate::verdict::results::Times;
 use crate::verdict::{VerdictInputs, judge};
 
 /// Each event is `process type function value`, and the nth has the time `10 * n`.
-fn shown_ns(events: &[&str], anomaly: &str, fault_ns: i64) -> Option<i64> {
+fn dated(events: &[&str], anomaly: &str, faults_ns: &[i64], restarted_ns: Option<i64>) -> Results {
     let line = |(index, event): (usize, &str)| {
         let words = Vec::from_iter(event.split(' '));
         let value = |at: usize| words[at].parse::<serde_json::Value>().unwrap();
@@ -30,7 +30,7 @@ fn shown_ns(events: &[&str], anomaly: &str, fault_ns: i64) -> Option<i64> {
         ..setting()
     };
     let request = Request::of_run(&setting, Limits::default()).unwrap();
-    let analysis = analyse(history()?, "", &request).unwrap();
+    let analysis = analyse(history().unwrap(), "", &request).unwrap();
     let symptom = Symptom::anomaly(anomaly, None);
     assert!(
         analysis
@@ -47,11 +47,15 @@ fn shown_ns(events: &[&str], anomaly: &str, fault_ns: i64) -> Option<i64> {
     });
     let mut results: Results = serde_json::from_value(stored).unwrap();
     assert_eq!(results.shown_ns(&symptom), None);
-    let injection = fault_ns..fault_ns + 1;
-    results.shown = anomalies(&results, &[injection], Limits::default(), &history);
+    let injections = Vec::from_iter(faults_ns.iter().map(|ns| *ns..ns + 1));
+    results.restarted_ns = restarted_ns;
+    date(&mut results, &injections, Limits::default(), &history);
     results.statistics = None;
-    let stored: Results = serde_json::from_value(json!(results)).unwrap();
-    stored.shown_ns(&symptom)
+    serde_json::from_value(json!(results)).unwrap()
+}
+
+fn shown_ns(events: &[&str], anomaly: &str, fault_ns: i64) -> Option<i64> {
+    dated(events, anomaly, &[fault_ns], None).shown_ns(&Symptom::anomaly(anomaly, None))
 }
 
 const ADDED: &str = "0 invoke add 1; 0 ok add 1";
@@ -61,6 +65,20 @@ const MISSED: &str = "1 invoke read null; 1 ok read []";
 fn a_loss_has_shown_once_the_read_has_answered() {
     assert_eq!(shown_ns(&[ADDED, MISSED, MISSED], "lost", 45), Some(44));
     assert_eq!(shown_ns(&[ADDED, MISSED, MISSED], "lost", 35), None);
+}
+
+#[test]
+fn a_loss_is_dated_and_quoted_where_it_first_showed() {
+    // The checker prefers the acknowledged element, which is lost only after the restart.
+    let unknown = "2 invoke add 2; 2 info add 2; 1 invoke read null; 1 ok read [2]";
+    let events = [unknown, MISSED, ADDED, MISSED];
+    for (faults_ns, restarted_ns) in [(&[5][..], Some(65)), (&[5, 45, 65, 85, 95], None)] {
+        let results = dated(&events, "lost", faults_ns, restarted_ns);
+        assert_eq!(results.shown_ns(&Symptom::anomaly("lost", None)), Some(64));
+        let findings = results.report.unwrap().findings;
+        let times = Vec::from_iter(findings.iter().map(|it| it.time));
+        assert_eq!(times, [Some(60), Some(100)]);
+    }
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn a_case_is_extended_until_its_compaction_comes() -> Outcome {
     );
     for (adds, code, text) in [
         (200, 1, "it lacked a compaction"),
-        (1 << 30, 4, "the bug needs"),
+        (1 << 30, 4, "the bug had"),
     ] {
         build(&lab, "a", &format!("{bug}\nADDS_PER_SNAPSHOT = {adds}"));
         expect(&faultbench(&lab, "gate gate.toml --fail-fast"), code, text);
@@ -209,7 +209,7 @@ fn a_program_that_has_lost_its_fault_is_not_covered() -> Outcome {
     );
     for (text, code, said) in [
         (twice.as_str(), 0, "as expected"),
-        (kill, 4, "the bug needs the fault `kill` 2 times"),
+        (kill, 4, "the bug had the fault `kill` 2 times"),
     ] {
         test(text);
         expect(

@@ -199,15 +199,6 @@ fb_set_rules() {
     printf '%s\n' "$2" | nft -f - && fb_cancel $fb_earlier
 }
 
-# fb_ping ADDRESS: sends one packet without waiting for a reply.
-fb_ping() {
-    if command -v ping >/dev/null; then
-        fb_detach ping -c 1 -W 1 "$1"
-    else
-        bash -c "echo >/dev/udp/$1/9" || fb_fail "sending a probe needs ping or bash"
-    fi
-}
-
 # Prints facts about the host, one per line, without changing anything.
 fb_survey() {
     echo user "$(id -u)"

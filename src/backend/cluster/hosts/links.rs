@@ -142,15 +142,4 @@ impl Hosts {
         self.list(&self.hosts[link.to.0], &mut table);
         table.total(link.from)
     }
-
-    pub(super) fn ping(&self, links: &[Link]) -> Result<(), String> {
-        let sent = on_each(&self.hosts, |host| {
-            let mut outgoing = links.iter().filter(|link| link.from == host.node);
-            outgoing.try_for_each(|link| {
-                host.ask(&format!("fb_ping {}", self.addresses[link.to.0]))
-                    .map(drop)
-            })
-        });
-        sent.map(drop)
-    }
 }

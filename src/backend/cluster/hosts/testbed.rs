@@ -1,6 +1,5 @@
 //! Implements [`Testbed`] for existing hosts.
 
-use std::io;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -110,10 +109,6 @@ impl Links for Hosts {
 
     fn counters(&self, link: Link) -> LinkCounters {
         self.count(link)
-    }
-
-    fn probe(&self, links: &[Link]) -> io::Result<()> {
-        self.ping(links).map_err(io::Error::other)
     }
 }
 

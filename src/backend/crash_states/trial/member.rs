@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use faultbench_checkers::check::assertions;
 use faultbench_checkers::check::report::{Report, Validity};
 use tokio::time::{sleep, timeout};
 
@@ -13,6 +14,8 @@ use crate::backend::crash_states::story::Story;
 use crate::faults::testbed::Processes;
 use crate::plan::Plan;
 use crate::runner::after_crash::{self, Earlier};
+use crate::runner::client::System;
+use crate::runner::sdk::Inbox;
 use crate::runner::steps::ProblemKind;
 use crate::runner::stop::stop_pair;
 use crate::runner::written::Written;
@@ -41,6 +44,9 @@ impl Trials<'_> {
         let idle = nodes.cluster.until_idle(victim, usual);
         let is_busy = timeout(usual + IDLE_WITHIN, idle).await.is_err();
         let ending = nodes.finish();
+        if let Some(message) = nodes.cluster.inbox().and_then(Inbox::first_failure) {
+            return Ok(Some(Symptom::anomaly(assertions::FAILED, Some(&message))));
+        }
         Ok(match ending.crashes.is_empty() {
             true => is_busy.then_some(Symptom::NoRecovery),
             false => Some(Symptom::of_liveness(Cause::Crashed, &ending.failure_output)),
@@ -57,6 +63,7 @@ impl Trials<'_> {
         let mut nodes = self.new_nodes(false)?;
         snapshot.put_into(&nodes.cluster)?;
         let context = self.context(&nodes.cluster, story)?;
+        nodes.cluster.record_assertions(&context.recorder);
         nodes.watch_logs(context.recorder.zero().into_std())?;
         let earlier = Earlier {
             issued: story.issued(),
@@ -78,7 +85,7 @@ impl Trials<'_> {
             () = until_crash(&nodes.cluster) => RunFacts::default(),
         };
         let ending = nodes.finish();
-        let story = story.followed_by(context.recorder.take())?;
+        let story = story.clone().followed_by(context.recorder.take())?;
         let report = self.request.report(story.with_replays())?;
         let verdict = self.verdict(&report, &facts, &ending.crashes);
         let Some(problem) = in_light_of(ending, problem_in(&verdict, &facts)) else {

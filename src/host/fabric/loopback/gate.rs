@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::super::link::Port;
-use super::{Blocked, DISCARD_PORT, NET_PORT, Network, lane};
+use super::{Blocked, Network, lane};
 use crate::faults::link::Link;
 
 /// If a server neither accepts nor refuses within this time, assume that it is busy.
@@ -182,10 +182,7 @@ impl ProxyListener {
     /// Connects to the server, using the client node's address as the source address.
     fn reach(&self, network: &Network) -> io::Result<net::TcpStream> {
         let GateId { link, port } = self.id;
-        let to = match port {
-            DISCARD_PORT => SocketAddrV4::new(network.address(Port::Hub), NET_PORT),
-            port => SocketAddrV4::new(network.address(Port::Node(link.to)), port),
-        };
+        let to = SocketAddrV4::new(network.address(Port::Node(link.to)), port);
         connect_from(network.address(Port::Node(link.from)), to)
     }
 }

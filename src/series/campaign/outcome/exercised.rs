@@ -8,7 +8,6 @@ use serde::Serialize;
 
 use super::tolerance::Row;
 use crate::backend::cluster::log;
-use crate::runner::faults::FaultRecord;
 use crate::series::campaign::cases::classes::known;
 use crate::series::record::Record;
 use crate::targets::description::LogPatterns;
@@ -92,12 +91,6 @@ impl OfGrammar {
     }
 }
 
-/// A fault on idle links sends probes, which each fault at that time takes for the store's packets.
-fn may_have_met_only_probes(fault: &FaultRecord, all: &[FaultRecord]) -> bool {
-    let mut idle = all.iter().filter(|other| other.evidence.is_of_idle_links());
-    idle.any(|other| fault.begin_ns <= other.end_ns && other.begin_ns <= fault.end_ns)
-}
-
 impl Exercised {
     pub(crate) fn add(&mut self, run: &Record, results: &Results, patterns: &LogPatterns) {
         self.calls += run.ok_ops;
@@ -115,9 +108,9 @@ impl Exercised {
             if fault.observed() {
                 *self.faults.entry(fault.family).or_default() += 1;
             }
-            if fault.observed() && fault.effects().cuts_off() {
+            if fault.was_injected() && fault.effects().cuts_off() {
                 self.has_cut = true;
-                self.has_cut_traffic |= !may_have_met_only_probes(fault, &results.faults);
+                self.has_cut_traffic |= !fault.evidence.is_of_idle_links();
             }
             if fault.was_injected() && fault.effects().restarts() {
                 self.restarts += fault.nodes.len() as u64;

@@ -94,7 +94,7 @@ pub struct Finding {
     /// That fault with its trigger, if no other of the same name came before the failure.
     #[serde(rename = "trigger", skip_serializing_if = "Option::is_none")]
     pub(crate) aimed: Option<String>,
-    /// Whether enough runs without that fault have lacked it.
+    /// Whether it has shown again with that fault, and not in enough runs without it.
     #[serde(rename = "confirmed")]
     pub(crate) is_confirmed: bool,
     /// For a failure that is expected because of a fault, the reruns that this rests on.
@@ -254,7 +254,7 @@ impl Finding {
                     .class()
                     .rules_out(Some(&judged.symptom)),
             cause: best.word().map(str::to_owned),
-            is_confirmed: best.is_confirmed && judged.odds.is_none_or(|it| it.confirm_the_cause())
+            is_confirmed: judged.has_confirmed_cause(&campaign.evidence)
                 || failed.is_some_and(|it| it.has_confirmed(best)),
             reruns: judged.odds,
             flaw: judged.flaw().cloned(),
@@ -406,7 +406,10 @@ pub(crate) fn describe(symptom: &Symptom, run: &Record, results: Option<&Results
         let mut findings = results?.report.as_ref()?.findings.iter();
         let at = findings.position(|it| Symptom::of_finding(it) == *symptom)?;
         let explanation = results?.explanations.get(at)?;
-        Some(format!("{}: {}", explanation.title, explanation.text))
+        let lost = results?.report.as_ref()?.lost_writes();
+        let lost = lost.filter(|_| symptom.may_come_from_lost_writes());
+        let lost = lost.map_or(String::new(), |it| format!("The store lost {it}. "));
+        Some(format!("{lost}{}: {}", explanation.title, explanation.text))
     };
     let text = run
         .problem_with(symptom)

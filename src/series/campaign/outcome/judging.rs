@@ -103,6 +103,18 @@ impl Campaign {
         sentences.into_iter().flatten().collect()
     }
 
+    /// The sentence for wrong data whose excuse is not confirmed, if there is any.
+    pub(crate) fn unconfirmed_loss(&self) -> Option<String> {
+        if !self.judgement.has_unconfirmed_loss() {
+            return None;
+        }
+        let advice = match self.judgement.confirmations.is_empty() {
+            true => "it is too rare for reruns to tell, so read its finding",
+            false => "continue with --resume",
+        };
+        Some(format!("The excuse for a loss is not confirmed; {advice}"))
+    }
+
     /// The sentences that say what even a pass does not rest on.
     pub(crate) fn reservations(&self) -> Vec<String> {
         let hidden = self.tolerance.0.iter().filter(|it| {

@@ -62,7 +62,7 @@ impl Search<'_> {
         }
     }
 
-    /// A rerun that helps to confirm the cause of an expected failure. `is_idle` says that the
+    /// A rerun that helps to confirm the cause of a failure. `is_idle` says that the
     /// search has nothing else to do.
     pub(super) fn confirmation(&mut self, is_idle: bool) -> Option<Attempt> {
         let needs = self.of.campaign.judgement.confirmations.clone();

@@ -68,7 +68,7 @@ impl Search<'_> {
         self.time_to_search().as_secs_f64() - (self.elapsed)().as_secs_f64()
     }
 
-    /// A verdict can do without these reruns, so they never more than double a short time limit.
+    /// Unless a pass depends on these reruns, they never more than double a short time limit.
     pub(super) fn has_time_to_confirm(&self, is_idle: bool) -> bool {
         let runs = self.of.campaign.runs();
         let all_s: f64 = runs.clone().map(|it| it.seconds).sum();
@@ -76,17 +76,16 @@ impl Search<'_> {
             .filter(|it| it.contrast.is_some())
             .map(|it| it.seconds)
             .sum();
-        let mut doubts = self.of.campaign.judgement.unconfirmed();
-        let share_max = if self.of.campaign.findings.has_promised() {
-            RERUNS_SHARE_AFTER_A_FINDING_MAX
-        } else if doubts.all(|finding| finding.symptom.is_outage()) {
-            RERUNS_SHARE_MAX
-        } else {
-            RERUNS_SHARE_FOR_DATA_MAX
+        let is_decided = self.of.campaign.findings.has_promised();
+        let is_needed = !is_decided && self.of.campaign.judgement.has_unconfirmed_loss();
+        let share_max = match (is_decided, is_needed) {
+            (true, _) => RERUNS_SHARE_AFTER_A_FINDING_MAX,
+            (false, true) => RERUNS_SHARE_FOR_DATA_MAX,
+            (false, false) => RERUNS_SHARE_MAX,
         };
         (is_idle || reruns_s < share_max * all_s)
             && self.time_left() > TimeLeft::None
-            && (self.elapsed)() < 2 * self.of.time_limit
+            && (is_needed || (self.elapsed)() < 2 * self.of.time_limit)
     }
 
     /// A campaign cannot pass without its replays. If it may still pass, they therefore get all

@@ -160,6 +160,15 @@ fn check(team: &Team, store: &Store, night: &Night, campaign: &Campaign) {
             "{report}"
         );
     }
+    let mut excused = campaign
+        .findings
+        .0
+        .iter()
+        .filter(|it| !it.symptom.is_outage());
+    assert!(
+        exit != Exit::Valid || excused.all(|it| it.reruns.is_none() || it.is_confirmed),
+        "a loss has passed without a confirmed excuse: {report}"
+    );
     for bug in &shown {
         assert!(
             campaign
@@ -299,7 +308,7 @@ fn printed_entries_fit_two_bugs_with_one_symptom() {
 /// Prints the manual's table of rare failures.
 #[test]
 #[ignore = "slow: run with `-- --ignored`"]
-fn a_rare_bug_seldom_passes_and_a_rare_expected_failure_does() {
+fn a_rare_bug_hardly_ever_passes_and_an_expected_loss_is_not_held_against_the_store() {
     /// With fewer campaigns, the shares depend on luck.
     const CASES_MIN: u32 = 100;
     let cases = model::config(1).cases;
@@ -328,19 +337,20 @@ fn a_rare_bug_seldom_passes_and_a_rare_expected_failure_does() {
                 },
             );
             if !store.shown(Some(&night.journal)).is_empty() {
-                let is_valid = campaign.exit() == Exit::Valid;
-                let report = crate::report::campaign::text(&campaign, "".as_ref());
                 shown += 1;
-                passed += u32::from(is_valid);
-                unconfirmed +=
-                    u32::from(is_valid && report.lines().next().unwrap().contains("not confirmed"));
+                passed += u32::from(campaign.exit() == Exit::Valid);
+                unconfirmed += u32::from(campaign.exit() == Exit::Unknown);
             }
         }
-        errln!(
-            "{fault}, odds {odds}: showed in {shown}, exit 0 in {passed}, not confirmed in {unconfirmed}"
-        );
-        if cases >= CASES_MIN || odds == 1.0 {
-            assert!(if fault == "kill" { 5 * passed < shown } else { 20 * passed >= 19 * shown });
+        errln!("{fault}, odds {odds}: showed in {shown}, exit 0 in {passed}, 2 in {unconfirmed}");
+        if cases < CASES_MIN && odds < 1.0 {
+            continue;
+        }
+        if fault == "kill" {
+            assert!(20 * passed < shown);
+        } else {
+            assert!(20 * (passed + unconfirmed) >= 19 * shown);
+            assert!(odds < 0.5 || 10 * passed >= 9 * shown);
         }
     }
 }

@@ -110,7 +110,10 @@ proptest! {
         let report = crate::report::gate::summary(&summary);
         let mut new = store.shown(None);
         new.retain(|it| is_regression || !it.is_listed_in(&listed));
-        if new.is_empty() {
+        let has_rare_loss = store.shown(None).iter().any(|it| !it.is_certain() && !it.symptom.is_outage());
+        if new.is_empty() && has_rare_loss && summary.exit() == Exit::Unknown {
+            prop_assert!(report.contains("too rare for reruns to tell"), "{}", report);
+        } else if new.is_empty() {
             prop_assert_eq!(summary.exit(), Exit::Valid, "{}", report);
         } else if new.iter().any(|it| it.is_certain()) {
             prop_assert!([Exit::Safety, Exit::Liveness].contains(&summary.exit()), "{}", report);

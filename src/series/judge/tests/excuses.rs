@@ -1,4 +1,5 @@
-//! A failure counts until evidence excuses it.
+//! A failure counts until evidence excuses it. An excused loss is `unknown` until further reruns
+//! have confirmed its cause, as `reruns.rs` shows.
 
 use super::*;
 
@@ -35,7 +36,7 @@ fn a_caveat_on_answers_excuses_no_other_failure() {
     expect(
         policy,
         &["kill !lost", ""],
-        Exit::Valid,
+        Exit::Unknown,
         "lost Unpromised kill",
     );
     expect(
@@ -80,7 +81,7 @@ fn a_fault_excuses_only_what_came_after_it_and_not_without_it() {
     let excused = expect(
         policy,
         &["power !lost", "kill"],
-        Exit::Valid,
+        Exit::Unknown,
         "lost Unpromised power",
     );
     assert_eq!(excused.needs, []);
@@ -90,7 +91,7 @@ fn a_fault_excuses_only_what_came_after_it_and_not_without_it() {
     );
     let chain = ["power disk:full !lost", "power !lost", "kill"];
     expect(policy, &chain[..2], Exit::Coverage, "lost Open power");
-    let excused = expect(policy, &chain, Exit::Valid, "lost Unpromised power");
+    let excused = expect(policy, &chain, Exit::Unknown, "lost Unpromised power");
     assert!(
         excused
             .sightings
@@ -174,7 +175,7 @@ fn a_known_finding_needs_each_of_its_faults() {
     expect(
         policy,
         &[failed, "kill- clock", "kill"],
-        Exit::Valid,
+        Exit::Unknown,
         "lost Known(0) clock",
     );
     expect(
@@ -194,7 +195,7 @@ fn a_known_finding_needs_each_of_its_faults() {
     expect(
         policy,
         &[failed, "kill- clock"],
-        Exit::Valid,
+        Exit::Unknown,
         "lost Known(1) kill",
     );
 }
@@ -233,7 +234,7 @@ fn a_contrast_run_needs_the_other_faults_and_enough_calls() {
             vec![result.clone(); tries],
             &promising(&[]),
         );
-        assert_eq!(judgement.exit() == Exit::Valid, is_excused, "{result:?}");
+        assert_eq!(judgement.exit() == Exit::Unknown, is_excused, "{result:?}");
         assert_eq!(
             judgement.needs.is_empty(),
             is_excused || tries == 5,
@@ -248,7 +249,7 @@ fn a_contrast_run_needs_the_other_faults_and_enough_calls() {
     expect(
         &promising(&[]),
         &chain,
-        Exit::Valid,
+        Exit::Unknown,
         "lost Unpromised power",
     );
 }
@@ -290,7 +291,7 @@ fn a_promised_failed_sync_includes_the_power_cut_that_reveals_it() {
     expect(
         &promising(&[]),
         &[failed, "power"],
-        Exit::Valid,
+        Exit::Unknown,
         &blamed("Unpromised"),
     );
 }

@@ -197,3 +197,29 @@ fn bookkeeping_comes_after_lost_data_and_a_crash() {
         [2, 1, 0]
     );
 }
+
+#[test]
+fn a_fault_without_effect_is_not_the_cause() {
+    let cause = |events| told(&judge(&runs(&[events]), &promising(&[])));
+    assert_eq!(cause("partition clock !lost"), "lost Counts clock");
+    assert_eq!(cause("partition clock? !lost"), "lost Counts partition");
+    assert_eq!(cause("clock? !lost"), cause("!lost"));
+}
+
+#[test]
+fn one_passing_rerun_does_not_confirm_a_cause() {
+    let is_confirmed = |failed: &[&str]| {
+        let mut all = runs(failed);
+        let needs = judge(&all, &promising(&[])).needs;
+        let Some(Need::Contrast { contrast, .. }) = needs.into_iter().next() else {
+            panic!("no rerun was asked for");
+        };
+        all.push(Run {
+            purpose: Purpose::Contrast(contrast),
+            ..run("")
+        });
+        judge(&all, &promising(&[])).findings[0].has_confirmed_cause(&all)
+    };
+    assert!(!is_confirmed(&["clock !lost"]));
+    assert!(is_confirmed(&["clock !lost", "clock !lost"]));
+}

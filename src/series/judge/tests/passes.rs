@@ -141,7 +141,7 @@ fn a_named_promise_needs_a_test() {
 
 #[test]
 fn a_known_finding_does_not_switch_the_minimum_off() {
-    for (ok, exit) in [(100, Exit::Valid), (101, Exit::Coverage)] {
+    for (ok, exit) in [(100, Exit::Unknown), (101, Exit::Coverage)] {
         let policy = Policy {
             minimum: Minimum {
                 ok,
@@ -312,7 +312,7 @@ fn a_gate_needs_two_contrast_runs() {
     };
     let after = |contrasts| contrasted(runs(&["power !lost"]), runs(contrasts), &policy).exit();
     assert_eq!(after(&["kill"]), Exit::Coverage);
-    assert_eq!(after(&["kill", "kill"]), Exit::Valid);
+    assert_eq!(after(&["kill", "kill"]), Exit::Unknown);
     assert_eq!(after(&["kill", "kill !lost"]), Exit::Safety);
 }
 

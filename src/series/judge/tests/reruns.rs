@@ -51,9 +51,9 @@ fn a_rarer_failure_gets_more_reruns() {
         (gate, 1, [2, 0, 2], true, Exit::Valid),
         (search, 3, [2, 4, 18], true, Exit::Valid),
         (search, 7, [2, 12, 50], true, Exit::Valid),
-        (search, 30, [0, 13, 50], false, Exit::Valid),
-        (gate, 30, [1, 29, 50], false, Exit::Valid),
-        (gate, 99, [0, 50, 50], false, Exit::Coverage),
+        (search, 30, [0, 13, 50], false, Exit::Unknown),
+        (gate, 30, [1, 29, 50], false, Exit::Unknown),
+        (gate, 99, [0, 50, 50], false, Exit::Unknown),
     ] {
         let judgement = with_all_reruns(policy, |nth, has_cut| has_cut && nth % every == 0);
         let odds = judgement.findings[0].odds.unwrap();
@@ -93,7 +93,7 @@ fn a_fault_that_spares_the_data_explains_only_an_outage() {
     assert_eq!(exit(&policy, "clock !crash:a"), Exit::Valid);
     assert_eq!(exit(&policy, "clock !lost"), Exit::Safety);
     policy.classes[clock].allows_lost_writes = true;
-    assert_eq!(exit(&policy, "clock !lost"), Exit::Valid);
+    assert_eq!(exit(&policy, "clock !lost"), Exit::Unknown);
     assert_eq!(exit(&policy, "clock !thin-air-read"), Exit::Safety);
 }
 

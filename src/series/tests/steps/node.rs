@@ -1,7 +1,6 @@
 //! A correct store of one node in memory. It counts all that a run asks of it, so that a test can
 //! disturb the run at any of these requests.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -335,9 +334,5 @@ impl Links for Node {
 
     fn counters(&self, _: Link) -> LinkCounters {
         LinkCounters::default()
-    }
-
-    fn probe(&self, _: &[Link]) -> io::Result<()> {
-        Ok(())
     }
 }

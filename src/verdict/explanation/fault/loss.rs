@@ -54,7 +54,7 @@ impl Context<'_> {
         let restarted = self
             .restarted_ns
             .filter(|it| (loss.good_ns..loss.missed_ns).contains(it))?;
-        let mut windows = self.statistics.windows.iter();
+        let mut windows = self.windows();
         windows.all(|it| it.begin < loss.good_ns).then(|| {
             format!(
                 "Between {} and the first bad read, {}",
@@ -78,7 +78,7 @@ impl Context<'_> {
                 !it.lost_nothing,
             )))
         };
-        let windows = self.statistics.windows.iter();
+        let windows = self.windows();
         let between = windows.filter(|it| (loss.good_ns..=loss.missed_ns).contains(&it.begin));
         let ranked = between.filter_map(|it| Some((rank(self.record(it)?)?, it)));
         let (_, window) = ranked.min_by_key(|(rank, _)| *rank)?;

@@ -7,7 +7,8 @@ use crate::faults::crash_states::Flaw;
 use crate::series::campaign::Campaign;
 use crate::series::campaign::cases::classes::known::OCCASIONS;
 use crate::series::campaign::outcome::operations::Failed;
-use crate::series::judge::Sighting;
+use crate::series::judge::{Fault, Sighting};
+use crate::series::unplanned::Unplanned;
 use crate::text::clip::{clipped, escaped};
 use crate::text::names::joined;
 use crate::verdict::logs::assertion::Reason;
@@ -58,11 +59,20 @@ pub(super) fn occasion(sighting: &Sighting, campaign: &Campaign) -> String {
         && suspects.iter().any(|it| it.word != word)
     {
         text += " and other faults";
+    } else if showed_after_restart(sighting) {
+        text += " and a later restart";
     }
     if let Some(setting) = &campaign.tolerance.0[sighting.class()].setting {
         text += &format!(" with {setting}");
     }
     text
+}
+
+/// Whether the failure showed only after the run's last restart, which its cause does not include.
+fn showed_after_restart(sighting: &Sighting) -> bool {
+    let restart = Unplanned::SequelRestart.id();
+    let is_other = |cause: &Fault| cause.id != restart && !cause.kills();
+    sighting.failure.after.contains(&restart) && sighting.cause.as_ref().is_some_and(is_other)
 }
 
 /// What follows the short title: the flaw, and the store's error or the assertion.
