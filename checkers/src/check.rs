@@ -24,6 +24,7 @@ mod requests;
 pub mod shrink;
 #[doc(hidden)]
 pub mod spelling;
+pub mod steps;
 pub mod suite;
 pub(crate) mod sums;
 pub mod times;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use faultbench_checkers::check::durability::{
-    COPIES, Durability, Key, WRITES_ARE_ORDERED, updated_keys,
-};
+use faultbench_checkers::check::durability::{COPIES, Durability, WRITES_ARE_ORDERED};
+use faultbench_checkers::check::steps::{Key, updated_keys};
 use faultbench_checkers::history::CallId;
 use faultbench_checkers::{Op, OpType, Value};
 use faultbench_workloads::{Call, Workload};

@@ -5,7 +5,7 @@
 //! written once, and all are read at the end. The third gets writes that contend, which the
 //! replicas must put into the same order. In `key-value`, one key in six is deleted for good.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use faultbench_checkers::eventual;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

@@ -5,7 +5,7 @@
 //! groups, by a distance of any magnitude. So keys are read shortly before and after the end of
 //! their lifetime, and long after their delete, whatever the rate.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;

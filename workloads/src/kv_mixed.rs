@@ -8,7 +8,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

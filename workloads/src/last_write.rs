@@ -5,7 +5,7 @@
 //! violation. Values are unique, so each read identifies the write W that it observed. The read is
 //! a violation if another successful write to the key started after W was acknowledged.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

@@ -3,7 +3,7 @@
 //! Based on Jepsen's `monotonic` tests. A read may be stale, for example after a failover, but it
 //! must not return less than the same client's previous read.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

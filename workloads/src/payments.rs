@@ -4,7 +4,7 @@
 //! An account receives the amounts 1, 10, 100 and so on, each once. So each digit of its balance
 //! counts how often one payment was applied.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

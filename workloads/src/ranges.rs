@@ -4,7 +4,7 @@
 //! transaction inserts into the scanned range. An absence proves most while nobody has deleted the
 //! key, so the workload moves on to fresh keys often.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

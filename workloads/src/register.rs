@@ -5,7 +5,7 @@
 //! are unambiguous and checking takes polynomial time (Gibbons & Korach, *Testing Shared Memories*,
 //! 1997).
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

@@ -4,7 +4,7 @@
 //! The guarantees are read-your-writes, monotonic reads, monotonic writes and writes-follow-reads.
 //! Most of these guarantees hold trivially for a client that stays on one node.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 

@@ -4,7 +4,7 @@
 //! list records the order of its appends, so reads reveal the dependencies between transactions. A
 //! register reveals only its last value, but is useful for stores that have no lists.
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;

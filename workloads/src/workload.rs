@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use faultbench_checkers::check::durability::Key;
+use faultbench_checkers::check::steps::Key;
 use proptest::strategy::BoxedStrategy;
 
 use crate::call::Call;

@@ -5,7 +5,6 @@ mod copies;
 mod counters;
 mod keys;
 mod ledger;
-mod steps;
 mod subsets;
 
 use std::time::Duration;
@@ -18,8 +17,6 @@ use copies::Copies;
 use counters::Counters;
 use keys::{Keys, Order};
 use ledger::Ledger;
-pub(super) use steps::key_of;
-pub use steps::{Key, updated_keys};
 
 /// The harness's event once the store has recovered, and its replicas have had time to converge.
 /// Its value is a time, and later reads must show each update that was acknowledged before that

@@ -6,17 +6,16 @@
 //! fault was active, most nodes have missed such writes, and no write came back after a miss.
 
 mod object;
-mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::report::Report;
+use super::steps::{self, Key};
 use crate::history::events::Phase;
 use crate::history::plural::counted;
 use crate::{Op, OpType, Process, Value};
 use object::{Object, Read};
-use steps::{Key, Reading};
 
 const EXACT: &str = "lost_writes";
 const AT_LEAST: &str = "lost_writes_min";
@@ -100,9 +99,13 @@ impl Tally {
             self.nodes.insert(read.node.to_owned());
             // A transaction reads its own updates.
             let is_own = |key: &Key| op.f == "txn" && invoked.updates.iter().any(|it| it.0 == *key);
-            for Reading { keys, found } in steps::readings(&invoked.op, op) {
-                for (key, object) in self.objects.range_mut(keys).filter(|it| !is_own(it.0)) {
-                    object.read(found.get(key).copied().unwrap_or(&Value::Nil), &read);
+            for reading in steps::readings(&invoked.op, op) {
+                for (key, object) in self
+                    .objects
+                    .range_mut(reading.keys.clone())
+                    .filter(|it| !is_own(it.0))
+                {
+                    object.read(reading.value(key), &read);
                 }
             }
         }

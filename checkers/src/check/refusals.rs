@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 
-use super::durability::{Key, key_of};
 use super::report::{Finding, Report, Validity};
+use super::steps::Key;
 use super::words::Moment;
 use crate::expiring::NO_SUCH_KEY;
 use crate::history::CallId;
@@ -42,7 +42,7 @@ struct Call {
 
 impl Refusals {
     pub fn take(&mut self, call: CallId, op: &Op) {
-        let calls = self.registers.entry(key_of(op)).or_default();
+        let calls = self.registers.entry(Key::of_op(op)).or_default();
         if op.kind == OpType::Invoke {
             let (found, written) = match op.value.as_items() {
                 Some([old, new]) => (old.as_int(), new.as_int()),
@@ -113,7 +113,7 @@ impl Refusals {
 fn finding(key: &Key, refusal: &Call, proof: &[Moment]) -> Finding {
     let old = refusal.found.unwrap_or_default();
     let summary = format!(
-        "a compare-and-set that expected {old} in key {key} was declined {}, although the key \
+        "a compare-and-set that expected {old} in {key} was declined {}, although it \
          held {old} during the whole call",
         refusal.ended
     );

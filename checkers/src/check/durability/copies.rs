@@ -9,8 +9,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
 
 use super::LOST_REPLICATED_WRITE;
-use super::steps::{Key, Step, steps};
 use crate::check::report::Finding;
+use crate::check::steps::{self, Change, Key};
 use crate::check::words::Moment;
 use crate::history::CallId;
 use crate::{Op, OpType, Value, eventual, expiring};
@@ -98,22 +98,23 @@ impl Copies {
             self.open.remove(&call.number).unwrap_or_default()
         };
         let node = self.bit_of(op);
-        let unpacked = matches!(op.value, Value::Packed(_)).then(|| op.value.clone().unpacked());
-        let steps = steps(op, unpacked.as_ref().unwrap_or(&op.value));
-        for step in &steps {
-            let object = self.objects.entry(step.key.clone()).or_default();
-            if !step.is_read() && self.kind == Kind::Registers {
-                object.note_write(call, op, step);
-            }
-            let is_updated = steps.iter().any(|it| !it.is_read() && it.key == step.key);
-            if op.kind == OpType::Ok && !is_updated {
+        let op = &*steps::unpacked(op);
+        let updates = steps::updates(op);
+        for (key, change) in &updates {
+            let object = self.objects.entry(key.clone()).or_default();
+            object.note_write(call, op, *change);
+        }
+        for reading in steps::readings_of(op) {
+            for (key, object) in self.objects.range_mut(reading.keys.clone()) {
                 let read = Read {
-                    value: step.value,
+                    value: reading.value(key),
                     node,
                     began,
                     ended: Moment::of(op),
                 };
-                object.note_read(self.kind, self.all, read);
+                if !updates.iter().any(|(own, _)| own == key) {
+                    object.note_read(self.kind, self.all, read);
+                }
             }
         }
     }
@@ -138,7 +139,7 @@ impl Copies {
         });
         let (lost, replicated, key, value) = items.min_by_key(|(lost, ..)| lost.index)?;
         let summary = format!(
-            "every node had shown {value} in key {key} {replicated}, and every node lacked it \
+            "every node had shown {value} in {key} {replicated}, and every node lacked it \
              {lost}. The store may lose only writes that have not reached all nodes"
         );
         let events = [replicated, lost];
@@ -148,16 +149,18 @@ impl Copies {
 }
 
 impl Object {
-    fn note_write(&mut self, call: CallId, op: &Op, step: &Step) {
+    fn note_write(&mut self, call: CallId, op: &Op, change: Change) {
         let write = |call| Write {
             call,
             began: op.index,
             ended: u64::MAX,
         };
-        if op.kind == OpType::Invoke && step.f == expiring::PUT_WITH_TTL {
-            self.writes.entry(None).or_default().push(write(None));
-        }
-        let writes = self.writes.entry(step.value.as_int()).or_default();
+        let value = match change {
+            Change::Write(value) => value,
+            Change::Expiry => return self.writes.entry(None).or_default().push(write(None)),
+            Change::Add(_) => return,
+        };
+        let writes = self.writes.entry(value).or_default();
         let own = writes.iter().rposition(|it| it.call == Some(call.number));
         match (op.kind, own) {
             (OpType::Invoke, None) => writes.push(write(Some(call.number))),

@@ -3,8 +3,8 @@
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use super::steps::{Key, key_of};
 use crate::check::report::Finding;
+use crate::check::steps::Key;
 use crate::check::words::Moment;
 use crate::history::CallId;
 use crate::{Op, OpType};
@@ -19,7 +19,7 @@ pub(super) struct Counters {
 
 impl Counters {
     pub fn take(&mut self, call: CallId, op: &Op, owed_before: Option<i64>) -> Option<Finding> {
-        let increments = self.increments.entry(key_of(op)).or_default();
+        let increments = self.increments.entry(Key::of_op(op)).or_default();
         match (&*op.f, op.kind) {
             ("inc", OpType::Ok) => increments.push(Moment::of(op)),
             ("read", OpType::Invoke) => {
@@ -40,9 +40,9 @@ impl Counters {
 }
 
 fn lost(read: &Op, value: usize, since: Moment, found: i64) -> Finding {
-    let key = key_of(read);
+    let key = Key::of_op(read);
     let summary = format!(
-        "acknowledged increments had raised key {key} to at least {value} {since}, but a read \
+        "acknowledged increments had raised {key} to at least {value} {since}, but a read \
          after the recovery found {found}"
     );
     Finding::new(

@@ -1,10 +1,12 @@
 //! The updates of lists and registers, and what a read after the recovery owes to them.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 use serde_json::json;
 
-use super::steps::{Key, Step, steps};
 use crate::check::report::Finding;
+use crate::check::steps::{self, Change, Key};
 use crate::check::words::Moment;
 use crate::history::CallId;
 use crate::{Op, OpType, Value};
@@ -13,7 +15,7 @@ use crate::{Op, OpType, Value};
 pub(super) struct Keys {
     pub order: Order,
     /// Each key's updates that have not failed, in the order of their starts.
-    updates: FxHashMap<Key, Vec<Update>>,
+    updates: BTreeMap<Key, Vec<Update>>,
     open: FxHashMap<usize, Open>,
 }
 
@@ -53,34 +55,38 @@ impl Keys {
     }
 
     pub fn take(&mut self, call: CallId, op: &Op, owed_before: Option<i64>) -> Option<Finding> {
-        let unpacked = matches!(op.value, Value::Packed(_)).then(|| op.value.clone().unpacked());
-        let steps = steps(op, unpacked.as_ref().unwrap_or(&op.value));
+        let op = &*steps::unpacked(op);
         if op.kind == OpType::Invoke {
-            let updates = steps.iter().filter(|it| !it.is_read());
+            let updates = steps::updates(op).into_iter();
             let keys = updates.map(|it| self.begin(call, op, it)).collect();
             self.open.insert(call.number, Open { keys, owed_before });
             return None;
         }
         let open = self.open.remove(&call.number)?;
         open.keys.iter().for_each(|key| self.end(call, op, key));
-        let is_plain_read =
-            |it: &&Step| op.kind == OpType::Ok && it.is_read() && !open.keys.contains(&it.key);
-        let mut reads = steps.iter().filter(is_plain_read);
-        reads.find_map(|it| self.read(op, it, open.owed_before))
+        steps::readings_of(op).iter().find_map(|reading| {
+            let written = self.updates.range(reading.keys.clone()).map(|(key, _)| key);
+            let keys = Vec::from_iter(written.filter(|it| !open.keys.contains(it)).cloned());
+            let mut read = |key| self.read(op, key, reading.value(key), open.owed_before);
+            keys.iter().find_map(&mut read)
+        })
     }
 
-    fn begin(&mut self, call: CallId, op: &Op, step: &Step) -> Key {
-        let updates = self.updates.entry(step.key.clone()).or_default();
-        updates.push(Update {
+    fn begin(&mut self, call: CallId, op: &Op, (key, change): (Key, Change)) -> Key {
+        self.updates.entry(key.clone()).or_default().push(Update {
             call,
-            value: step.value.as_int(),
-            is_append: step.f == "append",
+            value: match change {
+                Change::Write(value) => value,
+                Change::Add(element) => Some(element),
+                Change::Expiry => None,
+            },
+            is_append: matches!(change, Change::Add(_)),
             began: op.index,
             ended: None,
             is_acknowledged: false,
             is_seen: false,
         });
-        step.key.clone()
+        key
     }
 
     fn end(&mut self, call: CallId, op: &Op, key: &Key) {
@@ -99,8 +105,13 @@ impl Keys {
         }
     }
 
-    fn read(&mut self, op: &Op, step: &Step, owed_before: Option<i64>) -> Option<Finding> {
-        let Step { key, value, .. } = step;
+    fn read(
+        &mut self,
+        op: &Op,
+        key: &Key,
+        value: &Value,
+        owed_before: Option<i64>,
+    ) -> Option<Finding> {
         let updates = self.updates.get_mut(key)?;
         if let Some(found) = value.as_int()
             && let Some(seen) = updates.iter_mut().rfind(|it| it.value == Some(found))
@@ -120,9 +131,9 @@ impl Keys {
             owed.find(|it| sources.iter().all(|source| it.replaces(source, self.order)))?
         };
         let what = match lost.value {
-            None => format!("the delete of key {key}"),
-            Some(element) if lost.is_append => format!("the append of {element} to key {key}"),
-            Some(written) => format!("the write of {written} to key {key}"),
+            None => format!("the delete of {key}"),
+            Some(element) if lost.is_append => format!("the append of {element} to {key}"),
+            Some(written) => format!("the write of {written} to {key}"),
         };
         let is_empty = value.is_nil() || value.as_items().is_some_and(<[Value]>::is_empty);
         let found = match value {

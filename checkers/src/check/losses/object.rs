@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::steps::Change;
+use crate::check::steps::Change;
 use crate::{Op, OpType, Value};
 
 /// Its times are indices in the history.

@@ -1,12 +1,15 @@
 //! The updates and reads in the operations of the built-in workloads.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Bound;
 
-use crate::{Op, Value};
+use crate::{Op, OpType, Value};
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Key {
+/// A key of a built-in workload.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Key {
     /// That of the only object.
     None,
     Int(i64),
@@ -29,7 +32,21 @@ pub(super) struct Reading<'a> {
     pub found: BTreeMap<Key, &'a Value>,
 }
 
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Key::None => f.write_str("the data"),
+            Key::Int(number) => write!(f, "key {number}"),
+            Key::Text(text) => write!(f, "key {text:?}"),
+        }
+    }
+}
+
 impl Key {
+    pub fn number(&self) -> Option<i64> {
+        if let Key::Int(number) = self { Some(*number) } else { None }
+    }
+
     fn of(key: &Value) -> Key {
         match key {
             Value::Nil => Key::None,
@@ -38,7 +55,7 @@ impl Key {
         }
     }
 
-    fn of_op(op: &Op) -> Key {
+    pub(super) fn of_op(op: &Op) -> Key {
         op.key.as_ref().map_or(Key::None, Key::of)
     }
 }
@@ -52,7 +69,7 @@ fn change(f: &str, argument: &Value) -> Option<Change> {
     Some(match (f, argument.as_items()) {
         ("delete", _) => Change::Write(None),
         ("write" | "w" | "put-if-absent", _) => Change::Write(Some(argument.as_int()?)),
-        ("cas", Some([_, value])) | ("put-with-ttl", Some([value, _])) => {
+        ("cas", Some([_, value])) | ("put-with-ttl", Some([value, ..])) => {
             Change::Write(Some(value.as_int()?))
         }
         ("append" | "add" | "broadcast" | "pay", _) => Change::Add(argument.as_int()?),
@@ -80,6 +97,32 @@ pub(super) fn updates(op: &Op) -> Vec<(Key, Change)> {
     }
 }
 
+/// The keys that this event acknowledges an update of.
+pub fn updated_keys(op: &Op) -> Vec<Key> {
+    if op.kind != OpType::Ok || op.f == "read" {
+        return Vec::new();
+    }
+    updates(op).into_iter().map(|(key, _)| key).collect()
+}
+
+/// The other functions here cannot read a packed transaction.
+pub(super) fn unpacked(op: &Op) -> Cow<'_, Op> {
+    let mut op = Cow::Borrowed(op);
+    if matches!(op.value, Value::Packed(_)) {
+        op.to_mut().value = op.value.clone().unpacked();
+    }
+    op
+}
+
+/// What a read or a transaction has found, if this event is its success.
+pub(super) fn readings_of(op: &Op) -> Vec<Reading<'_>> {
+    if op.kind == OpType::Ok && matches!(&*op.f, "read" | "txn") {
+        readings(op, op)
+    } else {
+        Vec::new()
+    }
+}
+
 /// What a successful operation has found.
 pub(super) fn readings<'a>(invocation: &'a Op, completion: &'a Op) -> Vec<Reading<'a>> {
     let of_step = |step: &'a [Value]| match step {
@@ -98,6 +141,10 @@ pub(super) fn readings<'a>(invocation: &'a Op, completion: &'a Op) -> Vec<Readin
 }
 
 impl<'a> Reading<'a> {
+    pub fn value(&self, key: &Key) -> &'a Value {
+        self.found.get(key).copied().unwrap_or(&Value::Nil)
+    }
+
     fn of_key(key: Key, value: &'a Value) -> Reading<'a> {
         Reading {
             keys: (Bound::Included(key.clone()), Bound::Included(key.clone())),
