@@ -18,7 +18,7 @@ pub mod losses;
 pub mod name;
 pub(crate) mod per_key;
 pub(crate) mod queues;
-mod refusals;
+pub(crate) mod refusals;
 pub mod report;
 mod requests;
 pub mod shrink;

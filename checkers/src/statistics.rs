@@ -132,6 +132,8 @@ pub struct Collector {
     observer: Observer,
     has_update: bool,
     observations: u64,
+    /// A cluster's ending reads its own updates through every node, which says nothing of the load.
+    observations_of_the_ending: u64,
     variety: Variety,
     exposure: Vec<Exposed>,
     undisturbed: Undisturbed,
@@ -217,6 +219,13 @@ impl Collector {
         });
     }
 
+    fn is_ending(&self) -> bool {
+        matches!(
+            self.timeline.phases().last(),
+            Some((Phase::FinalUpdates, _))
+        )
+    }
+
     fn invoke(&mut self, op: &Op, process: i64) {
         let is_same = |faults: &Vec<usize>| faults.iter().eq(self.timeline.active());
         if !self.active.last().is_some_and(is_same) {
@@ -224,11 +233,7 @@ impl Collector {
         }
         let node = op.node.as_ref().map(|node| self.nodes.id(node));
         // The harness itself cuts off and restarts nodes then, which says nothing about any fault.
-        let is_ending = matches!(
-            self.timeline.phases().last(),
-            Some((Phase::FinalUpdates, _))
-        );
-        let time = op.time.filter(|_| !is_ending);
+        let time = op.time.filter(|_| !self.is_ending());
         let clients = &mut self.client_time;
         let call = Call {
             begin: op.time,
@@ -279,6 +284,9 @@ impl Collector {
             slot(&mut self.effects, call.f as usize).get_or_insert_with(|| Effect::of(&op.f));
         let seen = self.observer.seen_with(op, *effect);
         self.observations += if self.has_update { seen.observations } else { 0 };
+        if self.is_ending() && self.nodes.iter().nth(1).is_some() {
+            self.observations_of_the_ending += seen.observations;
+        }
         self.has_update |= seen.is_update;
         self.variety.note(op);
         self.each(&call, |tally| {
@@ -350,7 +358,7 @@ impl Collector {
             windows,
             nodes,
             leaders: self.timeline.leaders().to_vec(),
-            observations: self.observations,
+            observations: (self.observations).saturating_sub(self.observations_of_the_ending),
             distinct_reads: self.variety.count(),
             exposure,
             undisturbed: self.undisturbed,

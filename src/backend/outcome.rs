@@ -87,6 +87,7 @@ impl FinishedRun {
         let symptoms = self.symptoms(&verdict, report.as_ref());
         let failures = mem::take(&mut self.facts.failures);
         let first = |symptom: &Symptom| failures.shown.iter().find(|it| it.symptom == *symptom);
+        let taken = self.facts.sequel.clone().unwrap_or_default();
         let mut results = Results {
             version: RESULTS_VERSION,
             faultbench: env!("CARGO_PKG_VERSION"),
@@ -97,12 +98,8 @@ impl FinishedRun {
             symptoms,
             failed_states: failures.states,
             restarted_ns: self.facts.restarted_ns(),
-            has_killed_all: self
-                .facts
-                .sequel
-                .as_ref()
-                .is_some_and(|it| it.has_killed_all),
-            restart_was_unclean: self.facts.sequel.as_ref().is_some_and(|it| it.was_unclean),
+            has_killed_all: taken.has_killed_all,
+            restart_was_unclean: taken.was_unclean,
             cpu_ms: None,
             first_update_ns: self.facts.first_update_ns,
             setting,

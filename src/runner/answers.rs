@@ -39,8 +39,6 @@ struct Noted {
     malformed: Option<Malformed>,
     first_malformed: Option<Instant>,
     first_error: Option<Unprovoked>,
-    /// When the last call succeeded or was declined.
-    last_served: Option<Instant>,
 }
 
 #[derive(Default)]
@@ -48,6 +46,8 @@ struct Node {
     /// The latest invocation time of any successful call.
     last_made_ns: Option<i64>,
     last_update_ns: Option<i64>,
+    /// When the last call succeeded or was declined.
+    last_served: Option<Instant>,
     last_unserved_ns: Option<i64>,
     updates_in_a_row: u32,
 }
@@ -82,7 +82,6 @@ impl Answers {
             malformed: None,
             first_malformed: None,
             first_error: None,
-            last_served: None,
         }))
     }
 
@@ -139,8 +138,8 @@ impl Answers {
         self.0.lock().nodes[node].last_made_ns
     }
 
-    pub(super) fn last_served(&self) -> Option<Instant> {
-        self.0.lock().last_served
+    pub(super) fn last_served(&self, node: NodeId) -> Option<Instant> {
+        self.0.lock().nodes[node].last_served
     }
 
     /// The latest invocation time of a call that has ended in an error or a timeout.
@@ -188,7 +187,7 @@ impl Noted {
     fn note_service(&mut self, node: NodeId, made_ns: i64, outcome: &Outcome) {
         match outcome {
             Outcome::Ok(_) | Outcome::Fail(Failure::Declined(_)) => {
-                self.last_served = Some(Instant::now());
+                self.nodes[node].last_served = Some(Instant::now());
             }
             Outcome::Fail(Failure::Unsupported(_)) => {}
             Outcome::Fail(_) | Outcome::Info(_) => {

@@ -8,6 +8,7 @@
 //! Each update is followed by a read of its key. The only wait is the recovery deadline.
 
 mod check;
+mod lifetimes;
 pub(crate) mod maintenance;
 mod majorities;
 mod read_back;
@@ -24,7 +25,7 @@ use tokio::time::Instant;
 use super::overload::CpuMeter;
 use super::steps::{ProblemKind, RunStep, StepOutcome};
 use super::written::Extent;
-use super::{RunContext, RunFacts, Unserved, checks, disks, enter, expiry, recovery, sequel};
+use super::{RunContext, RunFacts, Unserved, checks, disks, enter, recovery, sequel};
 use crate::topology::node::NodeId;
 pub(crate) use majorities::Behind;
 pub(crate) use reads::POLL_PAUSE;
@@ -86,7 +87,7 @@ pub(super) async fn finish(
     };
     enter(context, Phase::FinalReads);
     let mut read = ending.read(Extent::All).await;
-    if had_recovered && read == StepOutcome::Done && expiry::outlast_keys(context).await {
+    if had_recovered && read == StepOutcome::Done && lifetimes::outlast_keys(context).await {
         read = ending.read(Extent::All).await;
     }
     ending.record(RunStep::FinalReads, read);
@@ -190,7 +191,10 @@ impl Ending<'_> {
         let setting = &self.context.plan.setting;
         // Nothing says how long these may take to show an update.
         let has_own_calls = setting.custom_workload.is_some() || setting.is_maelstrom();
-        let can_be_read = !has_own_calls && sequel::suits(&*self.context.workload);
+        // A store that may lose writes may also lag, so `read_back` tests its new ones.
+        let can_be_read = !has_own_calls
+            && !self.context.system.may_lose_writes()
+            && sequel::suits(&*self.context.workload);
         if accepted != StepOutcome::Done || !can_be_read || !self.goes_on() {
             return accepted;
         }

@@ -99,6 +99,8 @@ pub(crate) enum ProblemKind {
     NotHealed,
     /// A command of the target failed, and nothing shows that the store is the reason.
     CommandFailed,
+    /// The store failed, and a control experiment has neither blamed nor excused it.
+    Undecided,
     #[serde(other)]
     Harness,
 }
@@ -182,7 +184,7 @@ impl ProblemKind {
         use ProblemKind::*;
         match self {
             NotStarted | Unserved | ClientEnded | Unsettled => true,
-            CheckBroken | NotHealed | CommandFailed | Harness => false,
+            CheckBroken | NotHealed | CommandFailed | Undecided | Harness => false,
         }
     }
 }

@@ -15,7 +15,9 @@ use crate::topology::node::NodeId;
 
 /// How a client's reason for such a failure begins.
 pub(crate) const UNEXPLAINED: &str = "no rule explains the response";
-/// The same, if the response may hold several versions of the key.
+/// How it ends if the response has the words of a result, which no fault accounts for.
+pub(crate) const LIKE_A_RESULT: &str = ", which matches `responses.value` but has no valid result";
+/// How it begins if the response may hold several versions of the key.
 pub(crate) const CONFLICT: &str = "the response reports a conflict";
 
 const ABOUT_ERRORS: &str = "If that is an error, describe it under `responses.error` in the target \
@@ -28,8 +30,8 @@ const ABOUT_CONFLICTS: &str = "If that is an error, put its status under `respon
 pub(super) struct Unexplained(Mutex<Vec<Read>>);
 
 struct Read {
-    /// From the invocation of the node's last success before it.
-    span_ns: Range<i64>,
+    /// From the invocation of the node's last success before it, if a fault can account for it.
+    span_ns: Option<Range<i64>>,
     text: String,
 }
 
@@ -51,9 +53,11 @@ impl Unexplained {
             && (why.starts_with(UNEXPLAINED) || why.starts_with(CONFLICT))
         {
             let (f, node) = (call.f(), context.topology.name(node));
+            let has_excuse = !why.ends_with(LIKE_A_RESULT);
+            let when = if has_excuse { " while no fault was active" } else { "" };
             self.0.lock().push(Read {
-                span_ns: served_ns..context.time_ns(Instant::now()),
-                text: format!("`{f}` failed on {node} while no fault was active, and {why}"),
+                span_ns: has_excuse.then(|| served_ns..context.time_ns(Instant::now())),
+                text: format!("`{f}` failed on {node}{when}, and {why}"),
             });
         }
     }
@@ -69,8 +73,10 @@ impl Unexplained {
             }
         }
         let is_outside = |Read { span_ns, .. }: &&Read| {
-            let mut all = faults_ns.iter();
-            all.all(|fault| fault.end < span_ns.start || span_ns.end < fault.start)
+            span_ns.as_ref().is_none_or(|span| {
+                let mut all = faults_ns.iter();
+                all.all(|fault| fault.end < span.start || span.end < fault.start)
+            })
         };
         let reads = self.0.lock();
         let text = &reads.iter().find(is_outside)?.text;

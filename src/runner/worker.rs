@@ -216,7 +216,7 @@ impl Worker {
         served.and(Ok(call.shown(&self.result.take().unwrap_or_default())))
     }
 
-    /// Records a read that an interrupt has cut off, so that the one before it is not the last word.
+    /// Records a read that an interrupt has cut off, so that the one before it proves no loss.
     pub(super) fn leave_unanswered(&self, call: &Call) {
         let failure = Failure::Unavailable("the run was interrupted".to_owned());
         self.context.recorder.invoke(self.caller, call);

@@ -22,7 +22,7 @@ use super::description::responses::{Responses, Rule, Selector};
 use super::encoding::Encoding;
 use super::json_calls::{self, Rows};
 use super::outcomes::{declined, declined_by_condition, in_doubt, unavailable};
-use crate::runner::unexplained::{CONFLICT, UNEXPLAINED};
+use crate::runner::unexplained::{CONFLICT, LIKE_A_RESULT, UNEXPLAINED};
 use matching::NotFound;
 use response::{Ending, Response};
 
@@ -261,6 +261,12 @@ impl Rules {
             // An unset string is empty, and no number is.
             Err(_) if is_message && is_found.is_none() && is_empty(selected.as_deref()) => {
                 missing(call, response)
+            }
+            Err(_) if may_be_error && has_pattern && response.is_whole && call.is_read() => {
+                unavailable(format!(
+                    "{UNEXPLAINED}: {}{LIKE_A_RESULT}",
+                    response.quoted()
+                ))
             }
             Err(_) if may_be_error || !response.is_whole && is_unfinished(&response.text) => {
                 unexplained(call, response)

@@ -137,6 +137,10 @@ pub fn ends(part: &mut Part, facts: &RunFacts) {
         Cause::FaultNotObserved,
         facts.steps.problems_of(ProblemKind::CommandFailed),
     );
+    part.add(
+        Cause::Incomplete,
+        facts.steps.problems_of(ProblemKind::Undecided),
+    );
 }
 
 /// An observed fault of each kind. A random mix asks for no kind in particular, but its maintenance

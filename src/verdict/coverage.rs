@@ -7,7 +7,7 @@
 //!   connected, if there were such faults that were not brief.
 
 use faultbench_checkers::check::report::Report;
-use faultbench_checkers::statistics::{Availability, Exposure, Scope, Statistics};
+use faultbench_checkers::statistics::{Exposure, Scope, Statistics};
 use faultbench_checkers::{eventual, expiring};
 
 use super::failover::MissedFailover;
@@ -225,6 +225,13 @@ struct Observed<'a> {
     scope: &'a Scope,
 }
 
+impl Observed<'_> {
+    fn is_silent(&self) -> bool {
+        let is_total = self.record.silence.as_ref().is_some_and(|it| it.is_total);
+        is_total || self.scope.availability.served == 0
+    }
+}
+
 impl<'a> Kind<'a> {
     fn of(
         name: &'a str,
@@ -284,9 +291,9 @@ impl<'a> Kind<'a> {
         ))
     }
 
-    /// Returns the availability during each fault in which a majority of nodes stayed connected.
-    fn with_a_majority(&self, all: &[FaultRecord]) -> impl Iterator<Item = &Availability> {
-        let left = self.faults.iter().filter(|fault| {
+    /// Returns the faults in which a majority of nodes stayed connected.
+    fn with_a_majority(&self, all: &[FaultRecord]) -> impl Iterator<Item = &Observed<'a>> {
+        self.faults.iter().filter(|fault| {
             // Count only faults that isolate or stop a node. Other faults may slow down all nodes.
             let record = fault.record;
             let beside = all.iter().filter(|it| {
@@ -304,8 +311,7 @@ impl<'a> Kind<'a> {
             !record.brief
                 && groups.iter().any(|it| away(it) > 0)
                 && groups.iter().all(|it| away(it) <= it.minority())
-        });
-        left.map(|fault| &fault.scope.availability)
+        })
     }
 }
 
@@ -313,13 +319,14 @@ impl<'a> Kind<'a> {
 /// Service during one such fault proves that failover works. An outage during the other faults may
 /// just mean that an election was slow.
 fn unserved(kinds: &[Kind<'_>], all: &[FaultRecord], setting: &Setting) -> Option<String> {
-    let calls = || kinds.iter().flat_map(|kind| kind.with_a_majority(all));
-    let asked: u64 = calls().map(|calls| calls.invoked).sum();
+    let faults = kinds.iter().flat_map(|kind| kind.with_a_majority(all));
+    let asked: u64 = faults.map(|it| it.scope.availability.invoked).sum();
     let silent = kinds
         .iter()
         .filter(|kind| kind.with_a_majority(all).next().is_some());
     let names: Vec<&str> = silent.map(|kind| kind.name).collect();
-    (asked > 0 && calls().all(|calls| calls.served == 0)).then(|| {
+    let mut faults = kinds.iter().flat_map(|kind| kind.with_a_majority(all));
+    (asked > 0 && faults.all(Observed::is_silent)).then(|| {
         let advice = match crate::targets::describe(&setting.target) {
             Ok(target) if target.notices.is_some() => "",
             _ => ", or set `failover-time` in the target file",

@@ -117,6 +117,7 @@ mod tests {
                 begin_ns: 100 * SECOND,
                 end_ns: 100 * SECOND + silent_ms * 1_000_000,
                 failover_ms: 1000,
+                is_total: false,
                 overload: overload.map(str::to_owned),
             }),
             ..fault_between(100 * SECOND, 110 * SECOND)

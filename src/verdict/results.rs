@@ -334,7 +334,7 @@ impl Results {
         }
     }
 
-    /// Whether all nodes are killed at its end. The results of earlier versions tell only by the plan.
+    /// Whether all nodes are killed at its end. Older results tell that only by their plan.
     pub(crate) fn restarts_by_killing_all(&self) -> bool {
         self.has_killed_all
             || self.setting.ends_by_killing_all()

@@ -50,11 +50,15 @@ pub(crate) fn date(
             continue;
         }
         // The final reads come before the restart, so nothing is merely late by then.
-        let mut ends_ns = Vec::from_iter(results.restarted_ns);
+        let restart = injections
+            .iter()
+            .find(|it| Some(it.end) == results.restarted_ns);
+        let mut ends_ns = Vec::from_iter(restart.map(|it| it.start).or(results.restarted_ns));
         if is_for_good(&report.findings[at], report, results) {
             ends_ns.extend(injections.iter().map(|it| it.start));
         }
         ends_ns.sort_unstable();
+        ends_ns.dedup();
         let mut first = None;
         let mut open = &ends_ns[..];
         while let Some(&end_ns) = open.get(open.len() / 2)

@@ -287,7 +287,7 @@ fn shared_memory_stays_in_the_sandbox() -> Outcome {
     Ok(())
 }
 
-/// Writes a register store that lives in its client, whose `cas` is the given answer.
+/// Writes a register store that keeps a file for each key, and whose `cas` is the given answer.
 fn register_with_cas(lab: &Lab, cas: &str) {
     let client = format!(
         r#"import json, pathlib, sys
@@ -296,6 +296,8 @@ for line in sys.stdin:
     file = pathlib.Path(__file__).with_name(sys.argv[1] + "-" + str(call["key"]))
     if call["f"] == "cas":
         answer = {cas}
+        if answer["type"] == "ok":
+            file.write_text(str(call["value"][1]))
     elif call["f"] == "write":
         file.write_text(str(call["value"]))
     else:

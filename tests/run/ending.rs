@@ -10,7 +10,10 @@ use crate::trials::{Outcome, Skipped, Test, tests};
 pub const TESTS: &[Test] = tests![
     [slow]
     each_node_of_a_correct_store_is_needed_and_restarted,
-    a_follower_that_stays_behind_is_named,
+    a_follower_that_stays_behind_is_named => stays_behind(""),
+    stale_reads_do_not_hide_such_a_follower => stays_behind("stale-reads = true"),
+    a_leader_that_still_reads_hides_no_missed_failover,
+    a_loss_that_the_first_reads_show_is_not_blamed_on_the_restart,
     a_node_that_a_fresh_cluster_never_needs_is_not_blamed,
     roles_are_restarted_a_second_time,
     a_store_that_may_lose_writes_must_keep_what_all_nodes_have_shown,
@@ -73,8 +76,31 @@ fn each_node_of_a_correct_store_is_needed_and_restarted() -> Outcome {
     Ok(())
 }
 
-fn a_follower_that_stays_behind_is_named() -> Outcome {
-    let lab = lab_with(CLUSTER)?;
+fn a_leader_that_still_reads_hides_no_missed_failover() -> Outcome {
+    let lab = lab_with(&format!("failover-time = '500ms'{CLUSTER}"))?;
+    let run = lab.run(&[
+        "--target=t.toml",
+        "--rate=30",
+        "--time-limit=8s",
+        "--schedule=partition:n1 at 1s for 6s",
+    ]);
+    assert!(matches!(run.code, Some(2 | 3)), "{run}");
+    assert!(run.stdout.contains("failover-time"), "{run}");
+    Ok(())
+}
+
+fn a_loss_that_the_first_reads_show_is_not_blamed_on_the_restart() -> Outcome {
+    let lab = lab_with(&format!("stale-reads = true{CLUSTER}"))?;
+    let run = run(&lab, "forgets", "n1", "8s");
+    assert!(matches!(run.code, Some(1 | 2)), "{run}");
+    let results = run.results();
+    let shown_ns = results["shown"][0]["by_ns"].as_i64();
+    assert!(shown_ns < results["restarted_ns"].as_i64(), "{run}");
+    Ok(())
+}
+
+fn stays_behind(promise: &str) -> Outcome {
+    let lab = lab_with(&format!("{promise}{CLUSTER}"))?;
     let run = run(&lab, "stays-behind", "n3", "8s");
     // A busy machine makes it `unknown`, with the same words.
     assert!(matches!(run.code, Some(2 | 3)), "{run}");

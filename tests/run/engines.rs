@@ -228,7 +228,7 @@ fn a_stored_plan_keeps_the_first_rules() -> Outcome {
     expect(
         &run(&lab, "unsynced-replacement", STATES),
         3,
-        "This can happen on XFS.",
+        "`snapshot.new` was renamed before it was synced. This can happen on",
     );
     let plan = fs::read_to_string(lab.latest().join("plan.json")).unwrap();
     let mut plan: serde_json::Value = plan.parse().unwrap();

@@ -91,7 +91,7 @@ fn survives(lab: &Lab) -> Outcome {
     let (cut_off, connected) = (log(lab, "n2"), log(lab, "n3"));
     assert!(cut_off.contains("TimeoutError"), "{cut_off}");
     assert!(connected.contains("ConnectionRefusedError"), "{connected}");
-    assert_eq!(connected.matches("starts with").count(), 2, "{connected}");
+    assert_eq!(connected.matches("starts with").count(), 3, "{connected}");
     assert!(!lab.latest().join("advice.json").exists(), "{run}");
     for path in ["/faultbench-test", "/var/lib/faultbench-test"] {
         assert!(!Path::new(path).exists(), "{path}");

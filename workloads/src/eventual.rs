@@ -1,5 +1,5 @@
-//! Plain writes, deletes and reads for a store whose reads may lag. They take the place of the calls of
-//! `register`, `last-write` and `key-value`.
+//! Plain writes, deletes and reads for a store whose reads may lag. They take the place of the
+//! calls of `register`, `last-write` and `key-value`.
 //!
 //! Only the final reads can show a loss, and an overwrite would hide it. So two keys in three are
 //! written once, and all are read at the end. The third gets writes that contend, which the

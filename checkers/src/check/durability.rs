@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::budget::Budget;
 use super::report::{Finding, Report, Validity};
 use crate::history::CallId;
-use crate::{Op, Value, eventual};
+use crate::{Op, Value};
 use copies::Copies;
 use counters::Counters;
 use keys::{Keys, Order};
@@ -60,7 +60,7 @@ impl Durability {
             "list-append" | "rw-register" | "rw-range" | "register" | "cas-register" => {
                 Some(Data::Keys(Keys::default()))
             }
-            eventual::NAME => Some(Data::Keys(Keys::in_order(Order::RealTime))),
+            "eventual-register" => Some(Data::Keys(Keys::in_order(Order::RealTime))),
             "monotonic" => Some(Data::Counters(Counters::default())),
             "bank" => Some(Data::Accounts(Ledger::default())),
             _ => None,

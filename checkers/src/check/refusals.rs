@@ -12,10 +12,12 @@ use serde_json::json;
 use super::report::{Finding, Report, Validity};
 use super::steps::Key;
 use super::words::Moment;
-use crate::expiring::NO_SUCH_KEY;
 use crate::history::CallId;
 use crate::statistics::availability::is_declined;
 use crate::{Op, OpType, Value};
+
+/// Why a built-in client declines a call whose key is unset.
+pub const NO_SUCH_KEY: &str = "there is no such key";
 
 #[derive(Default)]
 pub(super) struct Refusals {

@@ -99,10 +99,14 @@ pub(super) fn updates(op: &Op) -> Vec<(Key, Change)> {
 
 /// The keys that this event acknowledges an update of.
 pub fn updated_keys(op: &Op) -> Vec<Key> {
-    if op.kind != OpType::Ok || op.f == "read" {
+    if op.kind != OpType::Ok || matches!(&*op.f, "read" | "get") {
         return Vec::new();
     }
-    updates(op).into_iter().map(|(key, _)| key).collect()
+    match &op.key {
+        // The value may be a result by now.
+        Some(key) => vec![Key::of(key)],
+        None => updates(op).into_iter().map(|(key, _)| key).collect(),
+    }
 }
 
 /// The other functions here cannot read a packed transaction.

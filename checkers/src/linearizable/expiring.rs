@@ -21,6 +21,7 @@ use super::model::Decision;
 use super::search::Search;
 use crate::Op;
 use crate::check::budget::{Budget, Exhausted};
+pub use crate::check::refusals::NO_SUCH_KEY;
 use crate::check::report::{Finding, Report};
 use crate::check::{Checker, OpError};
 use crate::history::CallId;
@@ -38,7 +39,6 @@ pub const PUT_IF_ABSENT: &str = "put-if-absent";
 pub const PUT_WITH_TTL: &str = "put-with-ttl";
 /// The reason for a declined `cas` begins with one of these if the key did not hold the old value.
 pub const COMPARISON_FAILED: &str = "the comparison was false";
-pub const NO_SUCH_KEY: &str = "there is no such key";
 pub(crate) const FUNCTIONS: &[&str] = &[
     "read",
     "write",

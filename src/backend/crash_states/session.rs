@@ -78,7 +78,7 @@ impl<'a> Session<'a> {
             within: setting.recovery_deadline(),
             is_restarted: false,
             is_patient,
-            written: Written::of(Some(setting).filter(|_| is_patient), story.ops()),
+            written: Written::of(is_patient.then_some(setting), story.ops()),
             seen: story.ops().count(),
             lasting,
         }

@@ -351,13 +351,8 @@ impl<'a> Trials<'a> {
             (node.states == 1).then(|| CpuMeter::start(&*node.cluster, &setting.topology()));
         let asserted = story.recorder();
         node.cluster.record_assertions(&asserted);
-        let mut session = Session::new(
-            &node.cluster,
-            setting,
-            story,
-            is_patient,
-            &mut self.lasting_refusals,
-        );
+        let lasting = &mut self.lasting_refusals;
+        let mut session = Session::new(&node.cluster, setting, story, is_patient, lasting);
         node.watch_logs(session.zero())?;
         let began = Instant::now();
         let served = session.serve(&*self.workload, &script).await;

@@ -39,9 +39,18 @@ impl Behind {
     /// The step's outcome, given what the same step has shown on a fresh cluster.
     pub fn outcome(self, fresh: &RunFacts, facts: &mut RunFacts) -> StepOutcome {
         let failure = format!("no write succeeded while a majority needed {}", self.nodes);
-        if !self.peers.iter().all(|it| fresh.caught_up.contains(it)) {
-            let reason = format!("{failure}, but a fresh cluster cannot do with every majority");
+        let is_alike = |it| fresh.caught_up.contains(it) == facts.caught_up.contains(it);
+        if self.peers.iter().all(is_alike) {
+            let reason = format!("{failure}, as in a fresh cluster");
             return StepOutcome::Inconclusive { reason };
+        }
+        if !self.peers.iter().all(|it| fresh.caught_up.contains(it)) {
+            let problem = format!(
+                "{failure}, and a fresh cluster failed with other majorities. Either nodes do not \
+                 catch up, or the store needs certain nodes; if it does, name `partition` in a \
+                 caveat"
+            );
+            return StepOutcome::failed(ProblemKind::Undecided, problem);
         }
         facts.overload = facts.overload.take().or(self.overload);
         let problem = format!(
@@ -56,6 +65,7 @@ impl Behind {
 /// Fails with the reason if the run does not need this step.
 pub(super) fn are_needed(context: &RunContext, facts: &RunFacts) -> Result<(), &'static str> {
     let plan = &context.plan;
+    let is_weak = plan.setting.lets_reads_lag() || context.system.may_lose_writes();
     if context
         .topology
         .groups()
@@ -67,8 +77,9 @@ pub(super) fn are_needed(context: &RunContext, facts: &RunFacts) -> Result<(), &
         Err("the workload has no writes")
     } else if plan.end().makes_late_calls && facts.faults.is_empty() {
         Err("the plan is only a list of calls")
-    } else if plan.setting.eventual().is_some() || context.system.may_lose_writes() {
-        Err("the nodes' reads are compared instead")
+    } else if is_weak && facts.issued > 0 && facts.faults.is_empty() {
+        // The cuts could make such a store lose or miss a write, in a run "without faults".
+        Err("no fault has put a node behind")
     } else if context.may_have_refusing_node() {
         Err(MAY_REFUSE)
     } else if !context.system.ending_rules().may_cut_off {
@@ -135,8 +146,8 @@ struct Tries<'a> {
 }
 
 impl Tries<'_> {
-    /// Returns the nodes that some successful write has needed. Two rounds of short tries suffice for a
-    /// healthy store. In the third, each try lasts the recovery deadline.
+    /// Returns the nodes that some successful write has needed. Two rounds of short tries suffice
+    /// for a healthy store. In the third, each try lasts the recovery deadline.
     async fn of_group(&mut self, group: &Topology) -> Result<Vec<NodeId>, StepOutcome> {
         if group.minority() == 0 {
             return Ok(Vec::new());

@@ -102,10 +102,16 @@ pub(super) fn unanswered(read: &str, why: &Unserved) -> StepProblem {
 impl<'a> Reading<'a> {
     fn new(context: &'a Arc<RunContext>, facts: &RunFacts, given_up: &'a [Call]) -> Reading<'a> {
         let down = facts.recovery.iter().filter(|(_, served)| served.is_err());
+        let setting = &context.plan.setting;
+        let mut deadline = Instant::now();
+        // Such nodes were left alone for that long in the recovery.
+        if !(setting.is_maelstrom() && context.workload.converges()) {
+            deadline += setting.recovery_deadline();
+        }
         Reading {
             context,
             down: down.map(|(node, _)| *node).collect(),
-            deadline: Instant::now() + context.plan.setting.recovery_deadline(),
+            deadline,
             given_up,
             published: context.answers.published(),
             unanswered: Mutex::default(),

@@ -25,6 +25,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const TRIES_PER_ROUND: usize = 3;
 /// After this many rounds, we give up on a declined call that may never succeed.
 const DECLINED_ROUNDS_MAX: usize = 12;
+/// A store that answers every write like this does serve, although it promises nothing.
+const ACCEPTED: &str = "202 Accepted";
 /// The number of calls that a generator program supplies for one round.
 const GENERATED_PER_ROUND: usize = 32;
 const GENERATED_ROUNDS: usize = 32;
@@ -131,8 +133,10 @@ impl Updating<'_> {
                 return Ok(());
             };
             let is_unproven = is_custom(call) || !context.answers.has_succeeded(call.f());
+            let is_answered =
+                matches!(why, Unserved::Declined(_)) || why.reason().starts_with(ACCEPTED);
             let refused = RefusedUpdate {
-                may_be_right: matches!(why, Unserved::Declined(_)) && is_unproven,
+                may_be_right: is_answered && is_unproven,
                 why: worker.with_client_errors(why),
                 f: call.f(),
                 node,

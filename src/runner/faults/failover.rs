@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::record::{FaultRecord, Silence};
 use crate::faults::Outage;
 use crate::faults::link::Link;
@@ -11,6 +13,9 @@ use crate::runner::RunContext;
 use crate::runner::overload::{CpuMeter, Part, stall, with_longest_stall};
 use crate::topology::Topology;
 use crate::topology::node::NodeId;
+
+/// A response that comes so soon after a fault has begun may have been under way before it.
+const IN_FLIGHT: Duration = Duration::from_millis(100);
 
 /// The nodes that must go on serving under a fault that has begun.
 pub(super) fn connected_in(
@@ -56,12 +61,16 @@ pub(super) async fn watch(
         return None;
     };
     let meter = CpuMeter::start(&*context.system, &context.topology);
-    let mut longest = fault_ns..fault_ns;
+    let (began, mut longest) = (Instant::now(), fault_ns..fault_ns);
     let mut measure = || {
-        let served_ns = context.answers.last_served().map(|it| context.time_ns(it));
-        let begin_ns = served_ns.unwrap_or(fault_ns).max(fault_ns);
         let servers = context.topology.servers();
         let asked = servers.filter(|it| connected.contains(it));
+        // What a node that is cut off still answers is no service of the majority.
+        let served = asked
+            .clone()
+            .filter_map(|it| context.answers.last_served(it));
+        let served_ns = served.max().map(|it| context.time_ns(it));
+        let begin_ns = served_ns.unwrap_or(fault_ns).max(fault_ns);
         let failed = asked.map(|it| context.answers.last_unserved_ns(it));
         if let Some(end_ns) = failed.min().flatten()
             && end_ns - begin_ns > longest.end - longest.start
@@ -71,7 +80,12 @@ pub(super) async fn watch(
     };
     let ((), stalled) = with_longest_stall(lasts, &mut measure).await;
     measure();
-    if Duration::from_nanos(longest.end.abs_diff(longest.start)) <= promised {
+    // Operations that wait for the end of the fault leave no failure to measure by.
+    let mut served = connected
+        .iter()
+        .filter_map(|it| context.answers.last_served(*it));
+    let is_total = began.elapsed() > promised && served.all(|it| it < began + IN_FLIGHT);
+    if !is_total && Duration::from_nanos(longest.end.abs_diff(longest.start)) <= promised {
         return None;
     }
     let counts = |part| !matches!(part, Part::Node(node) if !connected.contains(&node));
@@ -80,6 +94,7 @@ pub(super) async fn watch(
         begin_ns: longest.start,
         end_ns: longest.end,
         failover_ms: promised.as_millis() as u64,
+        is_total,
         overload: starved.or_else(|| stall(stalled, promised)),
     })
 }

@@ -81,6 +81,9 @@ pub struct Silence {
     /// Each connected node has failed an operation that began at this time or later.
     pub end_ns: i64,
     pub failover_ms: u64,
+    /// No connected node served anything in the whole fault, which outlasted a failover.
+    #[serde(default)]
+    pub is_total: bool,
     /// Evidence that the machine was too busy for a failover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overload: Option<String>,

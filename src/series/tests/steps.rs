@@ -137,7 +137,7 @@ fn holds_at_each_step(seed: u64, index: Index) -> TestCaseResult {
         "{}",
         whole.results.sentence
     );
-    let mut unbroken = steps_where(&whole, |_| true);
+    let mut unbroken = steps_where(&whole, |it| *it == StepOutcome::Done);
     prop_assert_eq!(merged_and_resumed(whole), [Exit::Valid; 2]);
     for at in moments(&requests, index) {
         for how in [
@@ -165,7 +165,8 @@ fn holds_at_each_step(seed: u64, index: Index) -> TestCaseResult {
             prop_assert!(!merged_and_resumed(judged).contains(&Exit::Valid), "{told}");
         }
     }
-    // A store may refuse operations during the load.
+    // A store may refuse operations during the load and the check. The steps after these judge that.
+    unbroken.remove(&RunStep::PostRecoveryCheck);
     prop_assert_eq!(unbroken, [RunStep::Load].into());
     Ok(())
 }

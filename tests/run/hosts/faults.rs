@@ -73,7 +73,10 @@ fn every_fault_is_observed_and_undone() -> Outcome {
 }
 
 fn ssh_survives_a_partition_of_its_jump_host() -> Outcome {
-    let site = Site::new("redis-server ssh sshd", "hosts; redis_servers; ssh_servers")?;
+    // These servers do not talk to each other, and a partition needs packets.
+    let setup = "hosts; redis_servers; ssh_servers
+        on db1 sh -c 'while sleep 0.2; do redis-cli -h 10.1.0.2 -p 7000 ping; done' >/dev/null 2>&1 &";
+    let site = Site::new("redis-server redis-cli ssh sshd", setup)?;
     site.target(&[REDIS, "allow = ['partition', 'pause']"]);
     let evidence = site.run(
         0,

@@ -13,7 +13,7 @@ use crate::check::report::Finding;
 use crate::check::steps::{self, Change, Key};
 use crate::check::words::Moment;
 use crate::history::CallId;
-use crate::{Op, OpType, Value, eventual, expiring};
+use crate::{Op, OpType, Value};
 
 /// So many values of one register or counter are followed until all nodes have shown them.
 const FOLLOWED_MAX: usize = 64;
@@ -76,7 +76,7 @@ impl Copies {
     pub fn of(model: &str, nodes: i64) -> Option<Copies> {
         let kind = match model {
             "register" | "cas-register" | "rw-register" | "rw-range" => Kind::Registers,
-            eventual::NAME | expiring::NAME => Kind::Registers,
+            "eventual-register" | "expiring-kv" => Kind::Registers,
             "set" | "list-append" => Kind::Collections,
             "counter-bounds" | "monotonic" | "payments" => Kind::Counters,
             _ => return None,

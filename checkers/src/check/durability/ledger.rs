@@ -85,9 +85,14 @@ impl Ledger {
             return None;
         }
         let last = self.acknowledged[..owed].last()?;
+        let doubts = match self.in_doubt.len() {
+            0 => String::new(),
+            count => format!(", which those with an unknown outcome ({count}) cannot explain"),
+        };
         let summary = format!(
             "the acknowledged transfers leave the balances {:?}, but a read after the recovery \
-             found {found:?}. So a transfer was lost, applied twice, or applied although it failed",
+             found {found:?}{doubts}. So a transfer was lost, applied twice, or applied although \
+             it failed",
             self.balances
         );
         let finding = Finding::new("lost-write", summary, &[last.at, Moment::of(op)], json!({}));
