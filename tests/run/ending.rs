@@ -109,10 +109,17 @@ fn stays_behind(promise: &str) -> Outcome {
 }
 
 fn a_node_that_a_fresh_cluster_never_needs_is_not_blamed() -> Outcome {
-    let lab = lab_with(CLUSTER)?;
-    let run = run(&lab, "needs-n2", "n3", "8s");
-    expect(&run, 0, "valid");
-    assert_eq!(state_of(&run, "catch-up"), "inconclusive", "{run}");
+    let asked = lab_with(CLUSTER)?.run(&[
+        "--target=t.toml",
+        "--rate=30",
+        "--with=flaw=needs-n2",
+        "--time-limit=3s",
+        "--recovery-deadline=8s",
+    ]);
+    expect(&asked, 4, "name `partition` in a caveat");
+    let caveat = "caveat = [{ faults = ['partition'], text = 'It needs n2.' }]";
+    let lab = lab_with(&format!("{caveat}{CLUSTER}"))?;
+    expect(&run(&lab, "needs-n2", "n3", "8s"), 0, "valid");
     Ok(())
 }
 

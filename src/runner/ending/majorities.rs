@@ -39,16 +39,11 @@ impl Behind {
     /// The step's outcome, given what the same step has shown on a fresh cluster.
     pub fn outcome(self, fresh: &RunFacts, facts: &mut RunFacts) -> StepOutcome {
         let failure = format!("no write succeeded while a majority needed {}", self.nodes);
-        let is_alike = |it| fresh.caught_up.contains(it) == facts.caught_up.contains(it);
-        if self.peers.iter().all(is_alike) {
-            let reason = format!("{failure}, as in a fresh cluster");
-            return StepOutcome::Inconclusive { reason };
-        }
+        // That is no excuse, since the cuts may have provoked the same bug in the fresh cluster.
         if !self.peers.iter().all(|it| fresh.caught_up.contains(it)) {
             let problem = format!(
-                "{failure}, and a fresh cluster failed with other majorities. Either nodes do not \
-                 catch up, or the store needs certain nodes; if it does, name `partition` in a \
-                 caveat"
+                "{failure}, and a fresh cluster cannot do with every majority either. If the store \
+                 is built that way, name `partition` in a caveat; otherwise a node does not catch up"
             );
             return StepOutcome::failed(ProblemKind::Undecided, problem);
         }
